@@ -306,7 +306,7 @@ async def made_up_cluster(directory: Path, nodes: int) -> AsyncIterator[MadeUpCl
         parts = make_parts(base)
         parts.upkeep.membership._publish = AsyncMock()  # type: ignore[method-assign]
         parts.work.hosting.start = AsyncMock()  # type: ignore[method-assign]
-        parts.health.readiness.tell = Mock()  # type: ignore[method-assign]
+        parts.health.readiness.log_changes = Mock()  # type: ignore[method-assign]
         parts.traffic.reachability._answers = _accepts
         parts.work.placement.local.cut_off = lambda: False
         parts.state.follower.caught_up = True

@@ -31,7 +31,7 @@ _SHA256 = "sha256:"
 def image_name(image: str) -> Digest:
     """Returns the key under which the registry keeps the manifest of an image's name.
 
-    Raises ImageUnavailable for what is no name.
+    Raises ImageUnavailable for an invalid name.
     """
     full, _, _ = str(parse_reference(image)).partition("@")
     return Digest(keccak(full.encode()))
@@ -60,15 +60,15 @@ class AllowedImages:
         except NotFound as error:
             raise MeshUnavailable(f"no reachable member has the list of allowed images {wanted.images.hex()[:16]}") from error
         try:
-            found = decode(content, ImageList, max_bytes=LIST_MAX_BYTES)
+            image_list = decode(content, ImageList, max_bytes=LIST_MAX_BYTES)
         except WireInvalid as error:
             log.warning("the list of allowed images %s cannot be read: %s", wanted.images.hex()[:16], error)
             return
-        if found.root != wanted.root:
+        if image_list.root != wanted.root:
             log.warning("the list of allowed images %s does not match the root in the registry", wanted.images.hex()[:16])
             return
         await self._mesh.put(content)
-        self._root, self._manifests = wanted.root, frozenset(found.manifests)
+        self._root, self._manifests = wanted.root, frozenset(image_list.manifests)
         log.info("%d images are allowed", len(self._manifests))
 
     @property
@@ -89,16 +89,16 @@ class AllowedImages:
         return self.signed.refusal(request, manifest, key, wake)
 
     def refusal(self, image: str, manifest: str) -> Refusal | None:
-        here = bytes.fromhex(manifest.removeprefix(_SHA256))
+        local_digest = bytes.fromhex(manifest.removeprefix(_SHA256))
         try:
             committed = self._projection.manifest(image_name(image))
         except ImageUnavailable:
             committed = None
-        if committed is not None and committed != here:
+        if committed is not None and committed != local_digest:
             text = f"the registry says that {image} is {_SHA256}{committed.hex()}; here it is {manifest or 'no image at all'}"
             return Refusal(IMAGE_NOT_ALLOWED, text)
         wanted = self._projection.images()
-        if wanted is None or (wanted.root == self._root and here in self._manifests):
+        if wanted is None or (wanted.root == self._root and local_digest in self._manifests):
             return None
         if wanted.root != self._root:
             return Refusal(IMAGE_LIST_MISSING, "this node has not received the registry's list of allowed images yet")

@@ -1,7 +1,7 @@
 """The node keeps its projection up with the chain, and says so when it cannot.
 
-A chain that is away is waited for below (:mod:`veil.chain.events.informer`), without an error. Some chains make no blocks while
-there are no transactions: what tells such a one from one that cannot be read is when the endpoint last answered.
+:mod:`veil.chain.events.informer` waits for an unreachable chain without an error. Some chains make no blocks while there are no
+transactions, so the time of the endpoint's last answer tells an idle chain from an unreachable one.
 """
 
 import asyncio
@@ -26,8 +26,11 @@ SILENCE_MAX_S = 60.0
 """Five of Ethereum's slots. When the chain could not be read for longer, what is shown may be old."""
 
 CLOCK_OFF_MAX_S = 120
-"""Between this node's clock and the timestamp of a block that just came. Blocks carry the time at which they were proposed; a
-development chain that mines at once runs ahead for a moment. Certificates, rounds and leases need minutes at worst."""
+"""How far this node's clock may differ from the timestamp of a new block.
+
+Blocks carry the time at which they were proposed, and a development chain that mines at once runs ahead for a moment.
+Certificates, rounds and leases tolerate a few minutes.
+"""
 
 STEADY_S = 10.0
 """Old blocks say something of the clock only if they come at least so far apart, and their ages differ by less. The ages of
@@ -37,7 +40,7 @@ blocks that a machine fetches after an absence shrink, and a block that ends a s
 class ChainFollower:
     """Keeps ``projection`` where ``chain`` is. :meth:`run` and :meth:`catch_up` never raise a VeilError.
 
-    ``hear`` is given each block with events once the projection has it.
+    ``on_block`` is given each block with events once the projection has it.
     """
 
     def __init__(
@@ -45,14 +48,14 @@ class ChainFollower:
         chain: Chain,
         projection: Projection,
         clock: Clock,
-        hear: Callable[[BlockEvents], None] = lambda block: None,
+        on_block: Callable[[BlockEvents], None] = lambda block: None,
     ) -> None:
         self._chain = chain
         self._projection = projection
         self._clock = clock
-        self._tell = hear
+        self._on_block = on_block
         self.error: VeilError | None = None
-        self._heard_s = clock.monotonic_s()
+        self._last_block_s = clock.monotonic_s()
         self._tip = projection.tip()
         self._steady: tuple[float, float] | None = None
         """How far the blocks' timestamps are ahead of the monotonic clock when they come, and since when that is so."""
@@ -79,7 +82,7 @@ class ChainFollower:
             return f"{self.error.reason}: {self.error.message}"
         if not self.caught_up:
             return "reading the chain"
-        silent_s = self._clock.monotonic_s() - max(self._heard_s, self._chain.looked_s)
+        silent_s = self._clock.monotonic_s() - max(self._last_block_s, self._chain.looked_s)
         return (
             f"the chain was not read for {SILENCE_MAX_S:.0f} s: check that the RPC endpoint answers"
             if silent_s > SILENCE_MAX_S
@@ -88,32 +91,30 @@ class ChainFollower:
 
     @property
     def clock_problem(self) -> str:
-        """Returns in words how this node's clock and the chain's differ; empty if they do not, or while :attr:`problem` says that
-        nothing comes.
-        """
+        """Returns how this node's clock differs from the chain's; empty if they agree, or while there is a :attr:`problem`."""
         if self.problem or self._steady is None:
             return ""
         lead_s, since_s = self._steady
         ahead_s = lead_s + self._clock.monotonic_s() - self._clock.now_s()
         if ahead_s > CLOCK_OFF_MAX_S:
             return f"blocks are dated over {CLOCK_OFF_MAX_S} s in the future: this node's clock is behind"
-        if ahead_s < -CLOCK_OFF_MAX_S and self._heard_s - since_s >= STEADY_S:
+        if ahead_s < -CLOCK_OFF_MAX_S and self._last_block_s - since_s >= STEADY_S:
             return f"new blocks are over {CLOCK_OFF_MAX_S} s old: this node's clock is ahead, or the RPC endpoint lags"
         return ""
 
     async def run(self) -> None:
         """Follows the chain for ever. A chain that contradicts itself is shown as the problem, until blocks come again."""
-        end = self._projection.subscribe(self._heard)
+        unsubscribe = self._projection.subscribe(self._on_projection_change)
         try:
             while True:
                 try:
-                    await keep_up(self._chain, self._projection, self._tell)
+                    await keep_up(self._chain, self._projection, self._on_block)
                 except VeilError as error:
                     self.error = error
                     log.error("following the chain: %s", self.problem)
                 await asyncio.sleep(FOLLOW_RETRY_S)
         finally:
-            end()
+            unsubscribe()
 
     async def catch_up(self, read_ahead: Callable[[], Awaitable[None]] | None = None) -> None:
         """Returns once :attr:`caught_up` is true. ``read_ahead`` first fetches what counts ahead of the chain."""
@@ -132,14 +133,14 @@ class ChainFollower:
                 await asyncio.sleep(CATCH_UP_POLL_S)
         log.info("this node has caught up with the chain")
 
-    def _heard(self) -> None:
-        """Not everything that changes the projection is a block."""
+    def _on_projection_change(self) -> None:
+        """Notes the arrival of a new block, and ignores other changes of the projection."""
         if (tip := self._projection.tip()) == self._tip:
             return
         self._tip, self.error = tip, None
-        self._heard_s = self._clock.monotonic_s()
+        self._last_block_s = self._clock.monotonic_s()
         if tip is not None:
             metrics.APPLIED_BLOCK.set(tip.timestamp_s)
-            lead_s = tip.timestamp_s - self._heard_s
+            lead_s = tip.timestamp_s - self._last_block_s
             if self._steady is None or abs(lead_s - self._steady[0]) >= STEADY_S:
-                self._steady = lead_s, self._heard_s
+                self._steady = lead_s, self._last_block_s

@@ -1,8 +1,8 @@
 """The state channel is switched on while the cluster's policy names a contract for it (:mod:`veil.channel`).
 
-While it is off nothing of it is there, and objects are written to the chain as ever. A cluster that gives its channel up gets
-everything that was ahead of the chain onto it first: until then home nodes are busy with that, and nothing new is certified.
-A channel on standby is used only during a standstill (:mod:`veil.channel.standby`).
+While it is off, objects are written to the chain. When a cluster gives its channel up, home nodes first bring everything that is
+ahead of the chain onto it, and nothing new is certified. A channel on standby is used only during a standstill
+(:mod:`veil.channel.standby`).
 """
 
 import asyncio
@@ -23,10 +23,10 @@ from veil.wire.policy import has_standby_channel, names_channel, read_policy
 log = logging.getLogger(__name__)
 
 SYNC_S = 10.0
-"""Between comparisons with another member: each finds what was missed when updates were spread."""
+"""How often the node compares its ledgers with another member's, to find updates that it has missed."""
 
 NEW_S = 0.5
-"""The same while the node has a new journal, and signs nothing."""
+"""How often it compares them while it has a new journal, and signs nothing."""
 
 ANCHOR_S = 30.0
 SETTLE_S = 15.0
@@ -36,7 +36,7 @@ LAST_WRITES_S = 2.0
 
 
 @lru_cache(maxsize=2)  # asked for at every change of the chain
-def _channel_named(policy: bytes) -> str:
+def _channel_in_policy(policy: bytes) -> str:
     return read_policy(policy).channel_address if names_channel(policy) else ""
 
 
@@ -63,10 +63,10 @@ class ChannelSwitch:
         self._channel: Channel | None = None
         self._tasks: list[asyncio.Task[None]] = []
         self._ending: set[asyncio.Task[None]] = set()
-        self._is_looking = False
-        self._stood = False
-        self._was_apart = True
-        self._returning: asyncio.Task[None] | None = None
+        self._is_switching = False
+        self._was_standing = False
+        self._was_cut_off = True
+        self._fetching: asyncio.Task[None] | None = None
         """Fetches the ledgers after the node's start, and after each standstill."""
         self._settling: LevelLoop | None = None
 
@@ -77,75 +77,72 @@ class ChannelSwitch:
     @property
     def has_ledgers(self) -> bool:
         """False while this node, after its start, an absence or a standstill that it spent cut off, fetches the ledgers."""
-        return not self._was_apart or self._is_current
+        return not self._was_cut_off or self._is_current
 
     @property
     def _is_current(self) -> bool:
-        """The same, but also False for a moment after every other standstill."""
+        """Is like :attr:`has_ledgers`, but also False for a moment after a standstill in which this node was not cut off."""
         return self._channel is None or not self.is_standby or self._channel.catching_up.has_ledgers.is_set()
 
     async def catch_up(self) -> None:
         """Returns once :attr:`has_ledgers` is true. The projection must have reached the chain's head."""
-        self.look()
+        self.follow_policy()
         if self._channel is not None and not self._is_current:
             await self._channel.catching_up.after_absence()
 
-    def _named(self) -> str:
-        """The contract's address by the cluster's policy; empty for none."""
-        return _channel_named(self._projection.policy())
+    def _policy_address(self) -> str:
+        """Returns the address of the channel's contract in the cluster's policy; empty for none."""
+        return _channel_in_policy(self._projection.policy())
 
     @property
     def is_on(self) -> bool:
         """True if updates are certified now."""
-        return self._channel is not None and self._channel.address == self._named()
+        return self._channel is not None and self._channel.address == self._policy_address()
 
-    def look(self) -> None:
-        """Turns the channel on or off as the policy says, after the chain has moved or when the node begins.
-
-        Costs nothing else.
-        """
-        if self._is_looking:
-            return  # what begins changes the projection, which calls this
-        self._is_looking = True
+    def follow_policy(self) -> None:
+        """Turns the channel on or off as the policy says. It is cheap enough to call at every change of the chain."""
+        if self._is_switching:
+            return  # opening a channel changes the projection, which calls this
+        self._is_switching = True
         try:
-            self._look()
+            self._follow_policy()
         finally:
-            self._is_looking = False
+            self._is_switching = False
 
-    def _look(self) -> None:
-        named = self._named()
-        if self._channel is not None and self._channel.address != named and self._caught_up() and not self._is_ahead():
+    def _follow_policy(self) -> None:
+        wanted = self._policy_address()
+        if self._channel is not None and self._channel.address != wanted and self._caught_up() and not self._is_ahead():
             self._end(self._channel)
             self._channel = None
-        if self._channel is None and (address := named or self._left_over()):
+        if self._channel is None and (address := wanted or self._leftover_address()):
             self._channel = self._begin(Address(address))
         if self._channel is not None and self.is_standby and self._caught_up():
             self._follow_standstill(self._channel)
 
     def _follow_standstill(self, channel: Channel) -> None:
-        has_ended, self._stood = self._stood and not channel.stands(), channel.stands()
-        if self._stood:
-            self._was_apart = self._was_apart or not channel.hears_majority()
+        has_ended, self._was_standing = self._was_standing and not channel.stands(), channel.stands()
+        if self._was_standing:
+            self._was_cut_off = self._was_cut_off or not channel.hears_majority()
         elif not has_ended and self._is_current:
-            self._was_apart = False
-        if has_ended or (self._returning is None and not self._is_current):
+            self._was_cut_off = False
+        if has_ended or (self._fetching is None and not self._is_current):
             self._fetch_ledgers(channel, LAST_WRITES_S if has_ended else 0.0)
 
     def note_return(self) -> None:
         """Fetches the ledgers after an absence, in which a standstill may have come and gone unseen."""
         if self._channel is not None and self._caught_up():
-            self._was_apart = True
+            self._was_cut_off = True
             self._fetch_ledgers(self._channel, 0.0)
 
     def _fetch_ledgers(self, channel: Channel, after_s: float) -> None:
-        if self._returning is not None:
-            self._returning.cancel()
-            self._tasks.remove(self._returning)
+        if self._fetching is not None:
+            self._fetching.cancel()
+            self._tasks.remove(self._fetching)
         channel.catching_up.has_ledgers.clear()
-        self._returning = asyncio.create_task(self._return(channel, after_s))
-        self._tasks.append(self._returning)
+        self._fetching = asyncio.create_task(self._catch_up_after(channel, after_s))
+        self._tasks.append(self._fetching)
 
-    async def _return(self, channel: Channel, after_s: float) -> None:
+    async def _catch_up_after(self, channel: Channel, after_s: float) -> None:
         await asyncio.sleep(after_s)
         await channel.catching_up.after_absence()
         if self._settling is not None:
@@ -155,8 +152,8 @@ class ChannelSwitch:
         unrecorded = self._channel is not None and self._channel.unrecorded()
         return bool(self._projection.objects_ahead() or self._projection.objects_behind() or unrecorded)
 
-    def _left_over(self) -> str:
-        """The contract of a channel that was given up while this node was not there to see the end of it."""
+    def _leftover_address(self) -> str:
+        """Returns the address of a channel that was given up while this node was off; empty once the node has caught up."""
         if self._caught_up():
             return ""
         return next((path.stem.partition("-")[2] for path in self._directory.glob("channel-0x*.db")), "")
@@ -180,7 +177,7 @@ class ChannelSwitch:
         task = asyncio.create_task(self._close(channel, self._tasks))
         self._ending.add(task)
         task.add_done_callback(self._ending.discard)
-        self._tasks, self._returning = [], None
+        self._tasks, self._fetching = [], None
 
     async def _close(self, channel: Channel, tasks: list[asyncio.Task[None]]) -> None:
         for task in tasks:
@@ -193,7 +190,7 @@ class ChannelSwitch:
         if self._channel is not None:
             await self._close(self._channel, self._tasks)
 
-    # what comes again and again
+    # periodic work
 
     async def _sync(self, channel: Channel) -> None:
         if self._caught_up():
@@ -206,17 +203,17 @@ class ChannelSwitch:
     async def _anchor(self, channel: Channel) -> None:
         if self.is_standby and (channel.stands() or not channel.ledgers.all()):
             return
-        if self._caught_up() and channel.address == self._named():
+        if self._caught_up() and channel.address == self._policy_address():
             await channel.anchoring.sync()
 
     async def _settle(self, channel: Channel) -> None:
-        self.look()
+        self.follow_policy()
         if not self._caught_up() or channel.stands() or not self._is_current:
             return
         await channel.record()
-        if channel.address != self._named():
+        if channel.address != self._policy_address():
             await channel.settle()
-            self.look()
+            self.follow_policy()
 
     # objects
 
@@ -241,5 +238,5 @@ class ChannelSwitch:
             return self._chain
         if not self.is_standby:
             return self._channel.writing if self.is_on else self._channel.settling
-        self.look()
+        self.follow_policy()
         return self._channel.standby

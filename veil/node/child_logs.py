@@ -42,28 +42,30 @@ class ChildLogs:
         self._read_bytes = {path: path.stat().st_size if path.exists() else 0 for path in followed}
 
     async def sync(self) -> None:
-        """Looks once."""
+        """Logs the children's new warnings and errors, and trims their files."""
         try:
-            for level, name, line in await asyncio.to_thread(self._look):
+            for level, name, line in await asyncio.to_thread(self._read_and_trim):
                 log.log(level, "%s: %s", name, line)
         except OSError as error:
             log.warning("the logs of child processes cannot be maintained: %s", error.strerror)
 
-    def _look(self) -> list[tuple[int, str, str]]:
+    def _read_and_trim(self) -> list[tuple[int, str, str]]:
         """Returns the new warnings and errors. A line that names no level is one: haproxy's, or the last of a crash."""
-        lines = [(level_of(one, logging.WARNING), path.name, one) for path in self._read_bytes for one in self._new_lines(path)]
+        lines = [
+            (level_of(line, logging.WARNING), path.name, line) for path in self._read_bytes for line in self._new_lines(path)
+        ]
         for name, max_bytes in BOUNDS.items():
             if trim(path := self._directory / name, max_bytes) and path in self._read_bytes:
                 self._read_bytes[path] = 0
-        return [one for one in lines if one[0] >= logging.WARNING]
+        return [(level, name, line) for level, name, line in lines if level >= logging.WARNING]
 
     def _new_lines(self, path: Path) -> list[str]:
         """Returns the whole lines since the last call, without the indented ones of tracebacks."""
         with suppress(FileNotFoundError), path.open("rb") as file:
             size = file.seek(0, os.SEEK_END)
-            known = self._read_bytes[path] if self._read_bytes[path] <= size else 0
-            start = file.seek(max(known, size - READ_MAX_BYTES))
+            read_bytes = self._read_bytes[path] if self._read_bytes[path] <= size else 0
+            start = file.seek(max(read_bytes, size - READ_MAX_BYTES))
             *lines, unfinished = file.read(READ_MAX_BYTES).split(b"\n")
             self._read_bytes[path] = file.tell() - len(unfinished)
-            return [line.decode(errors="replace") for line in (lines[1:] if start > known else lines) if line[:1].strip()]
+            return [line.decode(errors="replace") for line in (lines[1:] if start > read_bytes else lines) if line[:1].strip()]
         return []

@@ -18,7 +18,7 @@ from veil.wire.datasets import DatasetOffer, dataset_offer, dataset_offers
 
 
 def facts_of(
-    view: NodeView, owns: Callable[[ObjectId], bool], task_name: Callable[[ObjectId], str] = lambda of: ""
+    view: NodeView, owns: Callable[[ObjectId], bool], task_name: Callable[[ObjectId], str] = lambda workload: ""
 ) -> WorkloadFacts:
     """Returns what the node's copy of the chain says of workloads."""
     return WorkloadFacts(
@@ -50,23 +50,23 @@ class NodeDatasets:
         """Returns what the node publishes."""
         return dataset_offers(
             [
-                dataset_offer(cluster, name, one.dataset.owners, contact=one.dataset.contact, revision=one.revision)
-                for name, one in self._site.terms.items()
+                dataset_offer(cluster, name, terms.dataset.owners, contact=terms.dataset.contact, revision=terms.revision)
+                for name, terms in self._site.terms.items()
             ]
         )
 
     async def sync(self) -> bool:
         """Reads the rules again. True if the agent has to look at the Instances with datasets."""
         is_changed, before = await self._site.sync(), self._obstacles
-        self._obstacles = {name: self._obstacle(one.dataset) for name, one in self._site.terms.items()}
+        self._obstacles = {name: self._obstacle(terms.dataset) for name, terms in self._site.terms.items()}
         return is_changed or self._obstacles != before
 
-    async def look_at_folders(self) -> None:
+    async def check_folders(self) -> None:
         """Finds the folders that are missing. It is apart from :meth:`sync`: no silent NFS server delays a withdrawal."""
         missing = {}
-        for name, one in self._site.terms.items():
+        for name, terms in self._site.terms.items():
             try:
-                await asyncio.to_thread(check_folder, one.dataset)
+                await asyncio.to_thread(check_folder, terms.dataset)
             except NotFound as error:
                 missing[name] = error.message
         self._site.missing = missing
@@ -74,10 +74,10 @@ class NodeDatasets:
     @property
     def problem(self) -> str:
         """Why datasets are not available; empty if all are."""
-        found = [(name, self._obstacles.get(name) or self._site.missing.get(name)) for name in self._site.terms]
+        count = sum(bool(self._obstacles.get(name) or self._site.missing.get(name)) for name in self._site.terms)
         # members read conditions, so the names and the file's words stay here
-        some = f"{sum(bool(why) for _, why in found)} datasets are not available" if any(why for _, why in found) else ""
-        problem = "the file of datasets cannot be used" if self._site.problem else some
+        unavailable = f"{count} datasets are not available" if count else ""
+        problem = "the file of datasets cannot be used" if self._site.problem else unavailable
         return problem and f"{problem}: `veil dataset list` on the node says why"
 
     def _obstacle(self, dataset: Dataset) -> str:

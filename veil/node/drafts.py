@@ -31,12 +31,14 @@ class PolicyDrafts:
         if account is not None and not is_address(account):
             raise InvalidInput(f"{account!r} is not an account", hint="an account is 0x and 40 hexadecimal digits")
         signer = Address(to_checksum_address(account)) if account is not None else None
-        spec, call, listed = await self._images(change) if isinstance(change, ImageChange) else self._settings(change)
+        spec, call, encoded_list = (
+            await self._draft_images(change) if isinstance(change, ImageChange) else self._draft_settings(change)
+        )
         if signer is not None:
-            asked = {"from": signer, "to": self._chain.registry, "data": "0x" + call.hex()}
-            await reach(self._chain.endpoints, lambda rpc: rpc.call(str, "eth_call", asked, "latest"), call=call)
-        if listed:
-            await self._mesh.put(listed)
+            transaction = {"from": signer, "to": self._chain.registry, "data": "0x" + call.hex()}
+            await reach(self._chain.endpoints, lambda rpc: rpc.call(str, "eth_call", transaction, "latest"), call=call)
+        if encoded_list:
+            await self._mesh.put(encoded_list)
         to_make, chain_id = CallToMake(self._chain.registry, call, 0), self._chain.chain_id
         return {
             "kind": "PolicyDraft",
@@ -46,30 +48,30 @@ class PolicyDrafts:
             "safe": safe_batch([to_make], chain_id, signer),
         }
 
-    async def _images(self, change: ImageChange) -> tuple[Obj, bytes, bytes]:
-        """With the list, which is to be kept here: the registry gets its digest alone, and the others fetch it."""
-        wanted = (await self._listed()).drafted(
+    async def _draft_images(self, change: ImageChange) -> tuple[Obj, bytes, bytes]:
+        """Returns the spec, the call and the encoded list. The registry gets only its digest, so this node has to serve it."""
+        wanted = (await self._fetch_image_list()).drafted(
             added=[manifest_of(image) for image in change.allow],
             removed=[manifest_of(image) for image in change.refuse],
             every=change.every,
         )
         spec = {"images": describe_images(wanted, restricted=bool(wanted.manifests))}
-        listed = encode(wanted)
-        return spec, self._chain.encode("setImageRoot", wanted.root, sha256(listed)), listed
+        encoded_list = encode(wanted)
+        return spec, self._chain.encode("setImageRoot", wanted.root, sha256(encoded_list)), encoded_list
 
-    def _settings(self, change: SettingsChange) -> tuple[Obj, bytes, bytes]:
+    def _draft_settings(self, change: SettingsChange) -> tuple[Obj, bytes, bytes]:
         if not change.given:
             raise InvalidInput("nothing to change", hint="name at least one setting")
         wanted = changed(read_policy(self._projection.announced_policy()), change.given)
         return shown(wanted), self._chain.encode("setClusterPolicy", write_policy(wanted)), b""
 
-    async def _listed(self) -> ImageList:
-        """What the registry allows now; nothing for every image."""
-        there = self._projection.images()
-        if there is None:
+    async def _fetch_image_list(self) -> ImageList:
+        """Returns the images that the registry allows now. An empty list allows every image."""
+        current = self._projection.images()
+        if current is None:
             return ImageList()
         try:
-            return decode(await self._mesh.get(there.images, deadline_s=FETCH_TIMEOUT_S), ImageList)
+            return decode(await self._mesh.get(current.images, deadline_s=FETCH_TIMEOUT_S), ImageList)
         except NotFound as error:
             raise Unavailable(
                 "no reachable member has the list of allowed images", hint="start a new list: allow every image first"

@@ -29,7 +29,7 @@ TURN_S = 30.0
 PERIOD_S = 0.5
 
 NAMED_MAX = 10
-"""Replicas that are named to who asked for one that is not here."""
+"""How many of this node's replicas the error lists when a user names one that is not here."""
 
 LEFT_STATUSES = ("Leaving", "Gone")
 """What the registry says of a node that was a member."""
@@ -52,18 +52,18 @@ class HeldReplicas(Protocol):
 
 
 class Draining:
-    """Empties this node, as the API's Drainer. ``name`` and ``status`` give what the registry says of this node, ``steering``
-    what it says of a workload, ``astray`` whether another node has the data of a replica, and ``given_up`` those that were ended
-    because this node ran out of something. ``withdraw`` takes this machine's validator out of the members' chain, and
-    ``validates`` says whether that is still to do.
+    """Empties this node, as the API's Drainer. :meth:`sync` is level-triggered.
 
-    :meth:`sync` is level-triggered.
+    ``name`` and ``status`` return what the registry says of this node, and ``steering`` what it says of a workload. ``astray``
+    says whether another node has a replica's data. ``given_up`` returns the replicas that were ended because this node ran out of
+    a resource. ``withdraw`` takes this machine's validator out of the members' chain, and ``validates`` says whether that is
+    still to do.
     """
 
     # Many arguments: each callable reads another part of the node.
     def __init__(
         self,
-        placed: HeldReplicas,
+        placement: HeldReplicas,
         *,
         name: Callable[[], str],
         status: Callable[[], str],
@@ -76,7 +76,7 @@ class Draining:
         validates: Callable[[], bool] = lambda: False,
     ) -> None:
         self._withdraw = withdraw
-        self._placed = placed
+        self._placement = placement
         self._validates = validates
         self._steering = steering
         self._astray = astray
@@ -90,7 +90,7 @@ class Draining:
         self.under_notice: frozenset[ReplicaKey] = frozenset()
         """The guests that are to move now, if they can."""
         self._turns: dict[ReplicaKey, float] = {}
-        """Whose turn it is or was, since when (monotonic)."""
+        """When each replica got its turn, by the monotonic clock."""
         self._wanting: set[ReplicaKey] = set()
         self._refusals: dict[ReplicaKey, str] = {}
         self._stopped: set[str] = set()
@@ -106,13 +106,13 @@ class Draining:
 
     def leaving(self) -> list[Obj]:
         """Returns what would have to leave with a drain, whether one was asked for or not."""
-        return [self._shown(one) for one in self._left()]
+        return [self._describe(binding) for binding in self._bindings_to_leave()]
 
     def drain(self, node: Obj, *, force: bool = False) -> Obj:
         """Goes on with the drain for :data:`ASKED_S`, and returns what has to go and what stays. Raises Conflict, Forbidden.
 
-        A node that has left ends everything by itself: of that, too, this tells what has not stopped yet.
-        A node is drained by its own people, through its own API.
+        A node that has left the cluster ends its replicas by itself; for such a node this reports which have not stopped yet. A
+        node can be drained only through its own API.
         """
         name = node["metadata"]["name"]
         if name != self._name():
@@ -128,8 +128,12 @@ class Draining:
             book.save()
         self._asked_s = self._clock.monotonic_s()
         self._take_turns()
-        leaving = {one.key for one in self._left()}
-        staying = sorted(_name(one) for one in self._placed.bindings() if one.key not in leaving and not self._has_ended(one))
+        leaving = {binding.key for binding in self._bindings_to_leave()}
+        staying = sorted(
+            _name(binding)
+            for binding in self._placement.bindings()
+            if binding.key not in leaving and not self._has_ended(binding)
+        )
         validator = self._withdraw() if self._status() == "Cordoned" else WITHDRAWN
         return {
             "kind": "Drain",
@@ -142,20 +146,22 @@ class Draining:
         }
 
     def evict(self, namespace: str, name: str, *, at_once: bool) -> Obj:
-        """Ends one Instance here; another node takes it. Asked again it says the same until nothing of it is here: NotFound.
+        """Ends one Instance here, so that another node takes it.
+
+        The call can be repeated, and raises NotFound once it is gone.
 
         Raises Conflict for one that has ended for good: elsewhere it would run again.
         """
-        here = {_name(binding): binding for binding in self._placed.bindings()}
-        if (binding := here.get(f"{namespace}/{name}")) is None:
-            named = ", ".join(sorted(here)[:NAMED_MAX]) + (", …" if len(here) > NAMED_MAX else "")
+        by_name = {_name(binding): binding for binding in self._placement.bindings()}
+        if (binding := by_name.get(f"{namespace}/{name}")) is None:
+            named = ", ".join(sorted(by_name)[:NAMED_MAX]) + (", …" if len(by_name) > NAMED_MAX else "")
             raise NotFound(
                 f"{namespace}/{name} is not on {self._name()}",
-                hint=f"this node runs {named}" if here else "ask the node that runs it",
+                hint=f"this node runs {named}" if by_name else "ask the node that runs it",
             )
         if self._has_ended(binding):
             raise Conflict(f"{namespace}/{name} has finished, and would run again on another node", hint="delete its Workload")
-        self._placed.evict(binding.key, at_once=at_once)
+        self._placement.evict(binding.key, at_once=at_once)
         return {"kind": "Eviction", "apiVersion": "veil.dev/v1alpha1", "namespace": namespace, "name": name}
 
     def sync(self, *, off_duty: bool) -> None:
@@ -170,7 +176,7 @@ class Draining:
         """Returns the replicas that are to leave now, with those that have a turn already."""
         return sorted(self._wanting)
 
-    def hear(self, key: ReplicaKey, verdict: MoveVerdict) -> None:
+    def apply_verdict(self, key: ReplicaKey, verdict: MoveVerdict) -> None:
         """Gives or takes a replica's turn, for the next :meth:`sync`. Those that no node judges go one after the other."""
         now_s = self._clock.monotonic_s()
         self._refusals.pop(key, None)
@@ -186,56 +192,64 @@ class Draining:
         status = self._status()
         is_asked = status == "Cordoned" and self._clock.monotonic_s() - self._asked_s <= ASKED_S
         is_emptied = is_asked or (self._off_duty and status in ("Active", "Cordoned"))
-        left = {binding.key: binding for binding in self._left()} if is_emptied or self.under_notice else {}
+        to_leave = {binding.key: binding for binding in self._bindings_to_leave()} if is_emptied or self.under_notice else {}
         movable, with_data = set(), set()
-        for key in (key for key, binding in left.items() if binding.state == "bound"):
+        for key, binding in to_leave.items():
+            if binding.state != "bound":
+                continue
             steering = self._steering(key.object_id)
             if not steering.belongs_to_nodes and (is_emptied or key in self.under_notice):
                 movable.add(key)
             elif is_asked and not (steering.every_node or steering.once):
                 with_data.add(key)
         self._wanting = movable | with_data
-        kept = self._wanting | {key for key, binding in left.items() if binding.state == "superseded"}
+        kept = self._wanting | {key for key, binding in to_leave.items() if binding.state == "superseded"}
         self._turns = {key: since_s for key, since_s in self._turns.items() if key in kept}
         self._refusals = {key: verdict for key, verdict in self._refusals.items() if key in self._wanting}
         if status != "Cordoned":
             self._stopped.clear()
         for key in sorted(with_data & self._turns.keys()):
-            self._placed.reclaim(key)
-            self._stopped.add(_name(left[key]))
-        self._placed.move(self._strays() | (movable & self._turns.keys()))
+            self._placement.reclaim(key)
+            self._stopped.add(_name(to_leave[key]))
+        self._placement.move(self._strays() | (movable & self._turns.keys()))
 
     def _strays(self) -> frozenset[ReplicaKey]:
-        """They go at any time, and none waits for another."""
-        there = [binding for binding in self._placed.bindings() if binding.state == "bound" and not self._has_ended(binding)]
+        """Returns the replicas that move without a turn: this node has given them up, or another node has their data."""
+        unfinished = [
+            binding for binding in self._placement.bindings() if binding.state == "bound" and not self._has_ended(binding)
+        ]
         given_up = self._given_up()
-        may_go = {one.key for one in there if one.key in given_up and not self._steering(one.object_id).belongs_to_nodes}
-        return frozenset(may_go.union(one.key for one in there if self._astray(one.key)))
+        may_go = {
+            binding.key
+            for binding in unfinished
+            if binding.key in given_up and not self._steering(binding.object_id).belongs_to_nodes
+        }
+        return frozenset(may_go.union(binding.key for binding in unfinished if self._astray(binding.key)))
 
-    def _left(self) -> list[Binding]:
-        """What runs or may run here, and is to go.
+    def _bindings_to_leave(self) -> list[Binding]:
+        """Returns the bindings that a drain has to move or stop.
 
-        What has ended for good stays until its Workload goes: elsewhere it would run again. A DaemonSet's replica stays for
-        as long as the node does, unless it is a guest in a forced drain.
+        A finished replica stays until its Workload is deleted: elsewhere it would run again. A DaemonSet's replica stays for as
+        long as the node does, unless it is a guest in a forced drain.
         """
-        there = [binding for binding in self._placed.bindings() if not self._has_ended(binding)]
+        unfinished = [binding for binding in self._placement.bindings() if not self._has_ended(binding)]
         if self._status() in LEFT_STATUSES:
-            return there
-        return [binding for binding in there if binding.state != "bound" or not self._stays(binding.object_id)]
+            return unfinished
+        return [binding for binding in unfinished if binding.state != "bound" or not self._stays(binding.object_id)]
 
     def _stays(self, workload: ObjectId) -> bool:
         return self._steering(workload).every_node and (not self._guests.book.is_drained or self._guests.owns(workload))
 
     def _has_ended(self, binding: Binding) -> bool:
-        said = self._placed.said(binding.key)
-        return binding.state == "bound" and said is not None and said.phase in ("Succeeded", "Failed")
+        status = self._placement.said(binding.key)
+        return binding.state == "bound" and status is not None and status.phase in ("Succeeded", "Failed")
 
-    def _shown(self, binding: Binding) -> Obj:
+    def _describe(self, binding: Binding) -> Obj:
         key = binding.key
         state = "Moving" if key in self._turns else "Waiting"
         if binding.state != "bound":
             state = "Stopping" if binding.state == "superseded" else "Arriving"
-        reason = self._placed.hindrance(key) if state == "Moving" else self._refusals.get(key, "")
+        reason = self._placement.hindrance(key) if state == "Moving" else self._refusals.get(key, "")
         if binding.state == "bound" and self._steering(key.object_id).once:
             reason = "RunsOnce"
         namespace, name = _name(binding).split("/")
@@ -245,5 +259,5 @@ class Draining:
 
 
 def _name(binding: Binding) -> str:
-    """Of its Instance, with the namespace."""
+    """Returns ``namespace/name`` of the binding's Instance."""
     return f"{binding.namespace}/{instance_name(binding.workload, binding.generation, binding.replica)}"

@@ -40,8 +40,8 @@ from veil.wire.steering import place_of
 log = logging.getLogger(__name__)
 
 RESYNC_S = 10.0
-GLANCE_S = 2.0
-"""For loops that also follow what wakes nobody: what SWIM says of members, a process that has ended, a content that has come."""
+POLL_S = 2.0
+"""The period of loops that also follow changes without an event: SWIM's view, a process's end, a content's arrival."""
 HEALTH_S = 1.0
 PRUNE_S = 600.0
 DEMAND_S = 15.0
@@ -73,13 +73,13 @@ class Duties:
         parts, once_caught_up = self._parts, partial(Periodic, needs_chain=True)
         protocols, upkeep, hosting = parts.protocols, parts.upkeep, parts.work.hosting
         table = [
-            Periodic(Duty.OBJECTS, parts.state.reader.sync, GLANCE_S),
+            Periodic(Duty.OBJECTS, parts.state.reader.sync, POLL_S),
             Periodic(Duty.APPENDS, parts.state.reader.sync_placements, RESYNC_S, rest_s=APPENDS_REST_S),
-            Periodic(Duty.MEMBERSHIP, upkeep.membership.sync, GLANCE_S),
-            once_caught_up(Duty.ACTING, parts.state.acting.sync, GLANCE_S),
-            Periodic(Duty.KEY_EPOCH, self._sync_epochs, GLANCE_S),
+            Periodic(Duty.MEMBERSHIP, upkeep.membership.sync, POLL_S),
+            once_caught_up(Duty.ACTING, parts.state.acting.sync, POLL_S),
+            Periodic(Duty.KEY_EPOCH, self._sync_epochs, POLL_S),
             once_caught_up("consents to key epochs", parts.keys.gate.sync, CONSENTS_S),
-            Periodic(Duty.AGENT, self._sync_agent, GLANCE_S),
+            Periodic(Duty.AGENT, self._sync_agent, POLL_S),
             Periodic(Duty.PLACEMENT, self._sync_placement, RESYNC_S),
             once_caught_up(Duty.FOREIGN, self._drop_foreign, RESYNC_S, rest_s=STATUS_REST_S),
             Periodic(Duty.STATUS, self._sync_status, RESYNC_S, rest_s=STATUS_REST_S),
@@ -87,10 +87,10 @@ class Duties:
             once_caught_up(Duty.DEMANDS, self._complete_demands, DEMAND_S),
             once_caught_up(Duty.COPIES, self._complete_copies, COPIES_S),
             Periodic("health", self._sync_health, HEALTH_S),
-            Periodic("own absence", self._sync_absence, GLANCE_S),
+            Periodic("own absence", self._sync_absence, POLL_S),
             Periodic("operator's ether", parts.health.funds.sync, FUNDS_S),
-            Periodic("API's certificate", parts.base.endpoint.renew, certificates.LOOK_S),
-            Periodic("console's certificate", parts.listeners.console.reload_certificate, certificates.LOOK_S),
+            Periodic("API's certificate", parts.base.endpoint.renew, certificates.POLL_S),
+            Periodic("console's certificate", parts.listeners.console.reload_certificate, certificates.POLL_S),
             Periodic("memory at rest", memory.TrimAtRest().look, memory.REST_S),
             Periodic("old transcripts", self._prune_transcripts, PRUNE_S),
             once_caught_up("data of deleted claims", self._prune_claims, PRUNE_S),
@@ -99,7 +99,7 @@ class Duties:
             Periodic("leftovers of ceremonies", protocols.posts.sync, PRUNE_S),
             Periodic("journal's disk", parts.health.disk.sync, CHECK_S),
             Periodic(Duty.IMAGES, self._sync_images, RESYNC_S),
-            Periodic("signers of images", parts.work.allowed_images.signed.sync, GLANCE_S),
+            Periodic("signers of images", parts.work.allowed_images.signed.sync, POLL_S),
             Periodic("draining", self.sync_draining, DRAIN_S),
             once_caught_up("down marks", protocols.down_marks.sync, MARKS_S),
             once_caught_up("viewed namespaces", protocols.viewing.sync, VIEW_S),
@@ -117,24 +117,24 @@ class Duties:
         ]
         if hosting.services is not None:
             table.append(Periodic("services' process", hosting.services.sync, SERVICES_S))
-        refuse_repeats("loop", (one.name for one in table))
+        refuse_repeats("loop", (loop.name for loop in table))
         return table
 
     def loops(self) -> dict[str, LevelLoop]:
         """Makes all loops, by name."""
         return {
-            one.name: LevelLoop(str(one.name), self._held_back(one), period_s=one.period_s, rest_s=one.rest_s)
-            for one in self.table
+            loop.name: LevelLoop(str(loop.name), self._guard_with_chain(loop), period_s=loop.period_s, rest_s=loop.rest_s)
+            for loop in self.table
         }
 
-    def _held_back(self, loop: Periodic) -> Work:
+    def _guard_with_chain(self, loop: Periodic) -> Work:
         """Returns the loop's work, which does nothing while it needs the chain and that has not been read."""
 
-        async def guarded() -> None:
+        async def work_if_caught_up() -> None:
             if self._parts.state.follower.caught_up:
                 await loop.work()
 
-        return guarded if loop.needs_chain else loop.work
+        return work_if_caught_up if loop.needs_chain else loop.work
 
     async def sync_draining(self) -> None:
         """Follows the operator's hours, which come and go without an event, and goes on with a drain."""
@@ -151,11 +151,11 @@ class Duties:
         self._parts.work.draining.sync(off_duty=off_duty)
 
     async def _sync_absence(self) -> None:
-        self._parts.health.absence.look()
+        self._parts.health.absence.check()
         self._parts.upkeep.membership.announce()
 
     async def _sync_images(self) -> None:
-        """Members are told once the list that the registry names is here."""
+        """Fetches the list of allowed images, and reports to the members once it is here."""
         allowed = self._parts.work.allowed_images
         before = allowed.root
         try:
@@ -165,7 +165,7 @@ class Duties:
                 self._parts.circles.wake(Duty.MEMBERSHIP)
 
     async def _sync_epochs(self) -> None:
-        """An epoch that has come up needs the workloads' demand; one that has gone ends what was begun in it."""
+        """Loads key epochs. A new epoch needs the workloads' demands, and a retired one ends the rounds that began in it."""
         if self._parts.base.chain.endpoints.are_unchecked:  # each try would read all keys, and then wait for the registry
             return
         epochs = self._parts.keys.epochs
@@ -195,10 +195,10 @@ class Duties:
             node=LocalNode(place_of(peer), partial(opened_size, base.identity), placement.said),
             templates=self._templates,
         )
-        desired = self._parts.work.updated_objects.applied_to(desired, bindings)
+        desired = self._parts.work.updated_objects.apply_to(desired, bindings)
         ended = [binding.key for binding in bindings if binding.state == "superseded"]
         grace = Grace(most_s=base.settings.grace_max_s, at_once=placement.at_once)
-        self.figures.learn(one.resources for one in desired.values())
+        self.figures.learn(instance.resources for instance in desired.values())
         hosting = self._parts.work.hosting
         (hosting.slots or hosting.agent).set_desired(desired, ended, grace=grace)
 
@@ -230,7 +230,7 @@ class Duties:
         keeper = self._parts.keys.epochs
         epochs = [keys for parts in (keeper.parts, keeper.next_parts) if (keys := sealing_keys(parts))]
         placement = self._parts.work.placement
-        held = [one for one in placement.bindings() if not placement.is_outlived(one.object_id)]
+        held = [binding for binding in placement.bindings() if not placement.is_outlived(binding.object_id)]
         await self._parts.upkeep.writer.demands.complete(epochs, held)
 
     async def _complete_copies(self) -> None:
@@ -254,5 +254,5 @@ class Duties:
         health = self._parts.health
         await health.conditions.sync()
         health.events.sync()
-        health.readiness.tell()
-        self._parts.base.endpoint.say(self._parts.listeners.pids())
+        health.readiness.log_changes()
+        self._parts.base.endpoint.write_status(self._parts.listeners.pids())

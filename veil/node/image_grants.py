@@ -11,7 +11,7 @@ from veil.runtime.images.reference import ImageReference
 from veil.runtime.images.registries import Registries
 from veil.types import Clock
 
-LOOK_S = 60.0
+CHECK_S = 60.0
 """How long a verdict is kept: it takes a look-up for each registry."""
 
 
@@ -25,23 +25,23 @@ class ImagesGiven:
         self._warnings = warnings
         self._registries = registries
         self._clock = clock
-        self._found: str | ConditionVerdict = ""
+        self._verdict: str | ConditionVerdict = ""
         self._again_s = 0.0
 
     async def check(self) -> str | ConditionVerdict:
         if self._clock.monotonic_s() >= self._again_s:
             images = self._warnings.others_images()
-            self._found = await asyncio.to_thread(self._judge, images) if images else ""
-            self._again_s = self._clock.monotonic_s() + LOOK_S
-        return self._found
+            self._verdict = await asyncio.to_thread(self._judge, images) if images else ""
+            self._again_s = self._clock.monotonic_s() + CHECK_S
+        return self._verdict
 
     def _judge(self, images: dict[ImageReference, list[str]]) -> str | ConditionVerdict:
-        """In words what they are not given any more; a Verdict otherwise."""
+        """Returns the images that the settings forbid, as a problem; else a verdict on those whose login is not shared."""
         forbidden = {reference for reference in images if self._is_forbidden(reference)}
         if forbidden:
-            return _listed(images, forbidden)
-        if kept := {reference for reference in images if self._has_login(reference)}:
-            return ConditionVerdict(True, "LoginNotShared", _listed(images, kept))
+            return _format_images(images, forbidden)
+        if needing_login := {reference for reference in images if self._has_login(reference)}:
+            return ConditionVerdict(True, "LoginNotShared", _format_images(images, needing_login))
         return ""
 
     def _is_forbidden(self, reference: ImageReference) -> bool:
@@ -52,13 +52,13 @@ class ImagesGiven:
         return False
 
     def _has_login(self, reference: ImageReference) -> bool:
-        """Whether the operator has one that the Instances are not given."""
+        """True if the operator has a login for the image, and does not share it with other operators' Instances."""
         try:
-            found = login_for(self._registries.logins, reference.registry, reference.repository)
+            login = login_for(self._registries.logins, reference.registry, reference.repository)
         except ImageUnavailable:
             return False
-        return usable(found) is not None and not self._registries.shared
+        return usable(login) is not None and not self._registries.shared
 
 
-def _listed(images: dict[ImageReference, list[str]], those: Iterable[ImageReference]) -> str:
-    return ", ".join(f"{reference.registry} ({', '.join(images[reference])})" for reference in sorted(those, key=str))
+def _format_images(images: dict[ImageReference, list[str]], references: Iterable[ImageReference]) -> str:
+    return ", ".join(f"{reference.registry} ({', '.join(images[reference])})" for reference in sorted(references, key=str))

@@ -1,4 +1,4 @@
-"""One directory has one node, by a lock that the kernel gives back when its process ends, however it ends."""
+"""Keeps a second node out of a directory, with a lock that the kernel releases however the process ends."""
 
 import fcntl
 import os

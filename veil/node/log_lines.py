@@ -8,11 +8,11 @@ import json
 import logging
 import os
 import time
-from collections import OrderedDict
 from collections.abc import Callable
 from datetime import UTC, datetime
-from typing import Any, TextIO
+from typing import TextIO
 
+from veil.bounded_dict import BoundedDict
 from veil.output.log_format import Lines
 from veil.output.printable import printable_json
 
@@ -23,28 +23,28 @@ PRIORITIES = {logging.CRITICAL: 2, logging.ERROR: 3, logging.WARNING: 4, logging
 AGAIN_S = 1.0
 AGAIN_MAX_S = 60.0
 QUIET_S = 10.0
-"""A text that did not come for so long is news again."""
+"""After this long without a text, its pause starts again at AGAIN_S."""
 
 BURST = 20
 REMEMBERED = 1024
-"""Texts and places that are known."""
+"""How many texts, and how many logging statements, the filter remembers."""
 
 
 def begin(level: str, form: str) -> None:
     """Writes this process's log to standard error. ``form``: ``text`` or ``json``."""
-    handler = WithPriority() if goes_to_journal() else logging.StreamHandler()
-    handler.setFormatter(Json() if form == "json" else Lines(TEXT))
-    handler.addFilter(Sparing())
+    handler = JournalHandler() if goes_to_journal() else logging.StreamHandler()
+    handler.setFormatter(JsonFormatter() if form == "json" else Lines(TEXT))
+    handler.addFilter(FloodFilter())
     logging.basicConfig(level=level, handlers=[handler])
 
 
 def goes_to_journal() -> bool:
     """True if standard error is systemd's journal. The variable alone may be inherited (systemd.exec(5))."""
-    named = os.environ.get("JOURNAL_STREAM")
-    return named is not None and named == f"{os.fstat(2).st_dev}:{os.fstat(2).st_ino}"
+    stream = os.environ.get("JOURNAL_STREAM")
+    return stream is not None and stream == f"{os.fstat(2).st_dev}:{os.fstat(2).st_ino}"
 
 
-class WithPriority(logging.StreamHandler[TextIO]):
+class JournalHandler(logging.StreamHandler[TextIO]):
     """Begins each line with its priority, which the journal takes off again (sd-daemon(3))."""
 
     def format(self, record: logging.LogRecord) -> str:
@@ -52,7 +52,7 @@ class WithPriority(logging.StreamHandler[TextIO]):
         return "\n".join(f"<{priority}>{line}" for line in super().format(record).split("\n"))
 
 
-class Json(logging.Formatter):
+class JsonFormatter(logging.Formatter):
     """Formats each record as one JSON object on one line."""
 
     def format(self, record: logging.LogRecord) -> str:
@@ -69,14 +69,14 @@ class Json(logging.Formatter):
         return printable_json(json.dumps(fields, ensure_ascii=False))
 
 
-class _Text:
+class _TextPace:
     """Paces one text of one logger."""
 
     def __init__(self) -> None:
         self.shown_s = self.seen_s = float("-inf")
         self.pause_s = AGAIN_S
 
-    def may_be_shown(self, now_s: float) -> bool:
+    def may_repeat(self, now_s: float) -> bool:
         if now_s - self.seen_s > QUIET_S:
             self.pause_s = AGAIN_S
         self.seen_s = now_s
@@ -88,7 +88,7 @@ class _Text:
         return True
 
 
-class _Place:
+class _StatementPace:
     """Paces one statement that logs."""
 
     def __init__(self, now_s: float) -> None:
@@ -96,7 +96,7 @@ class _Place:
         self.seen_s = now_s
         self.left_out = 0
 
-    def may_speak(self, now_s: float) -> bool:
+    def may_log(self, now_s: float) -> bool:
         self.lines = min(BURST, self.lines + (now_s - self.seen_s) / AGAIN_S)
         self.seen_s = now_s
         if self.lines < 1:
@@ -105,31 +105,25 @@ class _Place:
         return True
 
 
-class Sparing(logging.Filter):
+class FloodFilter(logging.Filter):
     """Leaves out what would flood the log."""
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
         super().__init__()
         self._clock = clock
-        self._texts: OrderedDict[tuple[str, str], _Text] = OrderedDict()
-        self._places: OrderedDict[tuple[str, int], _Place] = OrderedDict()
+        self._texts = BoundedDict[tuple[str, str], _TextPace](REMEMBERED)
+        self._places = BoundedDict[tuple[str, int], _StatementPace](REMEMBERED)
 
     def filter(self, record: logging.LogRecord) -> bool:
         now_s, text = self._clock(), (record.name, record.getMessage())
-        place = self._places.setdefault((record.pathname, record.lineno), _Place(now_s))
-        _remember(self._places, (record.pathname, record.lineno))
-        is_news = self._texts.setdefault(text, _Text()).may_be_shown(now_s)
-        _remember(self._texts, text)
-        if not is_news or (record.levelno >= logging.WARNING and not place.may_speak(now_s)):
+        place = self._places.setdefault((record.pathname, record.lineno), _StatementPace(now_s))
+        self._places.move_to_end((record.pathname, record.lineno))
+        is_news = self._texts.setdefault(text, _TextPace()).may_repeat(now_s)
+        self._texts.move_to_end(text)
+        if not is_news or (record.levelno >= logging.WARNING and not place.may_log(now_s)):
             place.left_out += 1
             return False
         if place.left_out:
             record.msg, record.args = f"{text[1]} (and {place.left_out} lines like this one)", ()
             place.left_out = 0
         return True
-
-
-def _remember(known: "OrderedDict[Any, Any]", key: object) -> None:
-    known.move_to_end(key)
-    if len(known) > REMEMBERED:
-        known.popitem(last=False)

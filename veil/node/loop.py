@@ -11,7 +11,7 @@ from veil.concurrency.work_queue import RetryPauses, WorkQueue
 from veil.errors import ChainStands
 
 RETRY = RetryPauses(RETRY_FIRST_S, RETRY_MAX_S, firm=True)
-"""The pauses are firm because many changes poke a loop, and hardly one of them mends what it fails at."""
+"""A poke does not shorten these pauses: many changes poke a loop, and hardly any of them mends its failure."""
 
 REST_FACTOR = 10
 REST_MAX_S = 1.0
@@ -55,14 +55,14 @@ class LevelLoop:
         """When the rest after the last pass ends, by the event loop's clock."""
         self._is_due = False
         """True while a pass waits for the end of the rest."""
-        self._queue = WorkQueue("loop", self._look, retry=RETRY)
+        self._queue = WorkQueue("loop", self._run_pass, retry=RETRY)
 
     def poke(self) -> None:
         """Reports that something has changed."""
         if not self._is_due:
             self._queue.add(self.name)
 
-    async def _look(self, _: str) -> float:
+    async def _run_pass(self, _: str) -> float:
         clock = asyncio.get_running_loop()
         began_s = clock.time()
         if began_s < self._rested_s and not self._is_due:

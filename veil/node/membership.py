@@ -15,7 +15,7 @@ from veil.errors import ConfigInvalid, LimitExceeded
 from veil.identity import Identity, cluster_id, peer_id_text
 from veil.mesh.addresses import ADDRESSES_MAX, leads_away
 from veil.mesh.ports import Mesh
-from veil.node.conditions.reachability import judge
+from veil.node.conditions.reachability import judge_reachability
 from veil.node.epochs.share_ownership import ShareClaims
 from veil.store.journal import Journal
 from veil.store.projection import Projection
@@ -72,7 +72,7 @@ class MeshAddresses:
 
 
 class Membership:
-    """Makes the mesh's gate follow the registry, and gives other nodes this node's newest word; it is level-triggered."""
+    """Makes the mesh's gate follow the registry, and publishes this node's NodeInfo and presence. It is level-triggered."""
 
     def __init__(
         self,
@@ -127,7 +127,7 @@ class Membership:
 
     def announce(self) -> None:
         """Tells the members a changed presence. Unlike :meth:`sync`, it never waits for the chain."""
-        dialled = cast(Dialled, judge(self._mesh.reach(), peer_id_text).reason)
+        dialled = cast(Dialled, judge_reachability(self._mesh.reach(), peer_id_text).reason)
         agrees = PresenceOfOneWhoAgrees(version=__version__, dialled=dialled, agreed=self._agreed())
         epoch, stands_aside = self._abstains(), self._stands_aside()
         form = PresenceOfOneWhoStandsAside if stands_aside else PresenceOfOneWhoAbstains
@@ -137,18 +137,18 @@ class Membership:
             self._presence = presence
 
     def _addresses_of(self, row: NodeRow) -> tuple[str, ...]:
-        said = [text for text in (row.info.addresses if row.info else ()) if self._local or leads_away(text)]
-        return tuple(dict.fromkeys((*said, *self._bootstrap.get(row.peer, ()))))
+        published = [text for text in (row.info.addresses if row.info else ()) if self._local or leads_away(text)]
+        return tuple(dict.fromkeys((*published, *self._bootstrap.get(row.peer, ()))))
 
     async def _publish(self) -> None:
         """Publishes a changed NodeInfo, once the registry's newest is known: what it says of journals must not be lost."""
         row = self._projection.node(self._identity.peer_id)
         if row is None or row.status not in MEMBER_STATUSES or not self._claims.readable or self._chain.standstill:
             return
-        wanted = self._info(row.info.sequence if row.info else 0)
+        wanted = self._wanted_info(row.info.sequence if row.info else 0)
         if (compared := (row.info, wanted, self._projection.policy())) == self._up_to_date:
             return
-        info = decode(encode(self._form(wanted)), NodeInfo)
+        info = decode(encode(self._to_cluster_format(wanted)), NodeInfo)
         if row.info is not None and _content(row.info) == _content(info):
             self._up_to_date = compared
             return
@@ -158,12 +158,12 @@ class Membership:
             return
         self._journal.counters.raise_to(SEQUENCE, info.sequence - 1)
         info = structs.replace(info, sequence=self._journal.counters.next(SEQUENCE))
-        signed = sign(self._identity, self._chain.cluster, self._form(info))
+        signed = sign(self._identity, self._chain.cluster, self._to_cluster_format(info))
         await self._chain.publish_node_info(self._identity.peer_id, encode(signed))
         self._published = (info, now_s)
         log.info("published addresses and journals, sequence %d", info.sequence)
 
-    def _form(self, info: NodeInfo) -> Message:
+    def _to_cluster_format(self, info: NodeInfo) -> Message:
         """Returns ``info`` in the form that the cluster reads. Raises ConfigInvalid, with the remedy in its message."""
         policy = self._projection.policy()
         extensible = reads_extensible(policy)
@@ -177,7 +177,7 @@ class Membership:
             remedy = less if extensible else f"{less}, or {least_version_hint()}"
             raise ConfigInvalid(f"this node cannot publish its addresses: {error.message}: {remedy}") from error
 
-    def _info(self, last_sequence: int) -> NodeInfo:
+    def _wanted_info(self, last_sequence: int) -> NodeInfo:
         """Returns what the registry should say now."""
         return NodeInfo(
             peer=self._identity.peer_id,
@@ -193,5 +193,5 @@ class Membership:
 
 
 def _content(info: NodeInfo) -> NodeInfo:
-    """Returns all but what changes with each publication."""
+    """Returns ``info`` without the fields that change with each publication."""
     return structs.replace(info, sequence=0, gateway="")

@@ -102,7 +102,7 @@ async def _listen(parts: NodeParts) -> None:
 
 
 async def _listen_tls(parts: NodeParts, context: ssl.SSLContext) -> int:
-    """The port of the last start is a wish; one that was configured is a must. Raises ConfigInvalid."""
+    """Listens, and returns the port. Only the port of the last start may be replaced if it is taken. Raises ConfigInvalid."""
     endpoint, api = parts.base.endpoint, parts.listeners.api
     wanted = endpoint.wanted_port()
     try:
@@ -118,15 +118,15 @@ async def _start_work(parts: NodeParts, duties: Duties) -> None:
     """Subscribes to changes, then starts placement and the agent. A node outside its hours makes no offer at any time."""
     placement, channel, wake = parts.work.placement, parts.upkeep.channel, parts.circles.wake
 
-    def coordination_changed() -> None:
+    def on_coordination_change() -> None:
         parts.listeners.api.reset_watches()
         wake(Duty.PLACEMENT, Duty.FOREIGN)
 
-    parts.state.projection.subscribe(channel.look)
+    parts.state.projection.subscribe(channel.follow_policy)
     wake_on_changes(parts.state.projection, parts.state.store, parts.state.reports, wake, duties.table)
-    channel.look()
+    channel.follow_policy()
     placement.subscribe_bindings(partial(wake, *WOKEN_BY_BINDINGS))
-    placement.subscribe_coordination(coordination_changed)
+    placement.subscribe_coordination(on_coordination_change)
     await duties.sync_draining()
     await placement.start()
     await parts.work.hosting.start()
@@ -136,13 +136,13 @@ def _tasks(parts: NodeParts, duties: Duties) -> list[tuple[str, Work]]:
     """Returns everything that runs for as long as the node does, by name."""
     return [
         *((loop.name, loop.run) for loop in parts.circles.loops.values()),
-        ("follow the chain", partial(_follow, parts)),
+        ("follow the chain", partial(_follow_chain, parts)),
         ("controllers", parts.upkeep.controllers.run),
-        ("mesh changes", partial(_hear_mesh, parts, woken_by_mesh(duties.table))),
+        ("mesh changes", partial(_follow_mesh, parts, woken_by_mesh(duties.table))),
     ]
 
 
-async def _follow(parts: NodeParts) -> None:
+async def _follow_chain(parts: NodeParts) -> None:
     await check_assumed_chain(parts.base, parts.state.follower)
     async with asyncio.TaskGroup() as group:
         group.create_task(kept_up("read the chain", parts.state.follower.run))
@@ -153,8 +153,8 @@ async def _follow(parts: NodeParts) -> None:
 async def _watch_standstills(parts: NodeParts) -> None:
     base, state = parts.base, parts.state
 
-    def changed() -> None:
-        parts.upkeep.channel.look()
+    def on_change() -> None:
+        parts.upkeep.channel.follow_policy()
         parts.circles.wake(*parts.circles.loops)
         parts.listeners.api.reset_watches()
 
@@ -164,7 +164,7 @@ async def _watch_standstills(parts: NodeParts) -> None:
         projection=state.projection,
         mesh=state.mesh,
         clock=base.clock,
-        changed=changed,
+        on_change=on_change,
     )
     base.chain.heed(watch.standstill)
     state.follower.judge_live = watch.is_live
@@ -174,13 +174,13 @@ async def _watch_standstills(parts: NodeParts) -> None:
 
 async def _catch_up(parts: NodeParts) -> None:
     await parts.state.follower.catch_up(parts.upkeep.channel.catch_up)
-    parts.upkeep.channel.look()
+    parts.upkeep.channel.follow_policy()
     for name, loop in parts.circles.loops.items():
         if name not in UNHURRIED:
             loop.poke()
 
 
-async def _hear_mesh(parts: NodeParts, woken: list[str]) -> None:
+async def _follow_mesh(parts: NodeParts, woken: list[str]) -> None:
     async for member in parts.state.mesh.changes():
         log.info("%s is %s", peer_id_text(member.peer)[-8:], member.state.value)
         parts.circles.wake(*woken)

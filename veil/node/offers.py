@@ -15,7 +15,7 @@ def offers_of(settings: NodeSettings, consent: Consent, classes: RuntimeClasses)
         ipc=consent.ipc,
         nfs=bool(settings.nfs_mounts),
         ask_freely=settings.preset == "dev",
-        ports=tuple(sorted({(given[0], given[-1]) for given in consent.ports})),
-        runtime_classes=tuple(sorted(one.name for one in classes.offered)),
+        ports=tuple(sorted({(port_range[0], port_range[-1]) for port_range in consent.ports})),
+        runtime_classes=tuple(sorted(runtime_class.name for runtime_class in classes.offered)),
         architecture=architecture(),
     )

@@ -25,10 +25,10 @@ from veil.settings.node import NodeSettings
 from veil.types import Figures
 
 PIDS_GIVEN_PERCENT = 75
-"""Of the machine's, to all containers: the node takes nothing new from 90 % on (:mod:`veil.agent.machine.pressure`)."""
+"""All containers' part of the machine's process ids. At 90 % the node accepts no work (:mod:`veil.agent.machine.pressure`)."""
 
 PIDS_LENT_PERCENT = 50
-"""Of those, to the guests of a node with a share."""
+"""The guests' part of the containers' process ids, on a node with a share."""
 
 KERNEL_SETTINGS = Path("/proc/sys/kernel")
 
@@ -44,17 +44,17 @@ def make_classes(settings: NodeSettings) -> RuntimeClasses:
         hint = "name the cluster's in VEIL_KUBERNETES_RUNTIME_CLASSES" if in_cluster else "set VEIL_RUNTIME=containerd"
         raise ConfigInvalid(f"VEIL_RUNTIMES: the {settings.runtime} runtime has no classes", hint=hint)
     if settings.runtime == "kubernetes":
-        return RuntimeClasses(tuple(_class_in_cluster(*one) for one in settings.kubernetes.runtime_classes))
+        return RuntimeClasses(tuple(_class_in_cluster(*names) for names in settings.kubernetes.runtime_classes))
     return RuntimeClasses(offered_classes(settings.runtimes, settings.runtime_least, settings.directory / "runtimes"))
 
 
-def _class_in_cluster(name: str, of_cluster: str) -> RuntimeClass:
+def _class_in_cluster(name: str, cluster_class: str) -> RuntimeClass:
     """A node may not read a RuntimeClass, so it sets aside what a virtual machine takes."""
-    return RuntimeClass(name=name, overhead_bytes=MACHINE_OVERHEAD_BYTES if of_cluster else 0)
+    return RuntimeClass(name=name, overhead_bytes=MACHINE_OVERHEAD_BYTES if cluster_class else 0)
 
 
 def registries_of(settings: NodeSettings) -> Registries:
-    """Returns what this node's operator gives of registries to workloads."""
+    """Returns the operator's settings for image registries: logins, whether they are shared, and listed hosts."""
     return Registries(
         logins=settings.registry_credentials,
         shared=settings.registry_credentials_shared == "yes",
@@ -122,7 +122,7 @@ async def leave_room(
     With a ``share``, guests have that, and the weight is fixed. ``notice`` is true while a guest has been told to leave.
     Returns the names of the limits that the kernel does not hold afterwards.
     """
-    whole, machine_milli = _together(settings, own_bytes), measure_machine(settings.directory).cpu_milli
+    whole, machine_milli = _limits_of_all(settings, own_bytes), measure_machine(settings.directory).cpu_milli
     lent = None
     if share is not None:
         pids = whole.pids * PIDS_LENT_PERCENT // 100
@@ -133,22 +133,22 @@ async def leave_room(
 
 
 def weight_of(promised_milli: int, machine_milli: int) -> int:
-    """Returns the weight of all containers, in hundredths of another program's: as much as they were promised of the machine's
-    processors. Pure.
+    """Returns the CPU weight of all containers, in per cent of another program's. Pure.
 
-    Else a hundred small ones keep the machine's owner waiting. They are not kept waiting for long either.
+    It is their promised part of the machine's processors, so that a hundred small containers do not keep the machine's owner
+    waiting. The lower bound keeps them from starving.
     """
     return min(100, max(WEIGHT_LEAST_PERCENT, 100 * promised_milli // machine_milli))
 
 
-def _together(settings: NodeSettings, own_bytes: int = 0) -> CgroupLimits:
-    """The part of the machine that is offered, and of its process ids as many as leave some to everything else.
+def _limits_of_all(settings: NodeSettings, own_bytes: int = 0) -> CgroupLimits:
+    """Returns the limits of all containers together: the offered part of the machine, and most of its process ids.
 
     A container that asks for nothing has no limit of its own, and a hundred small ones can fill the machine's process ids.
     An owner who gives a part of the processors wants to have the others. The nodes of a development cluster are one person's.
     """
     machine = measure_machine(settings.directory)
-    given = part_of(machine, settings.capacity_share, most_given(settings))
+    given = part_of(machine, settings.capacity_share, capacity_limits(settings))
     memory_bytes = given.memory_bytes - SYSTEM_RESERVE.memory_bytes - own_bytes
     pids = min(int((KERNEL_SETTINGS / name).read_text()) for name in ("pid_max", "threads-max")) * PIDS_GIVEN_PERCENT // 100
     cpu_milli = given.cpu_milli if given.cpu_milli < machine.cpu_milli and settings.preset != "dev" else 0
@@ -157,8 +157,8 @@ def _together(settings: NodeSettings, own_bytes: int = 0) -> CgroupLimits:
     )
 
 
-def most_given(settings: NodeSettings) -> Figures:
-    """Returns what the operator gives at the most; 0 for no word of it."""
+def capacity_limits(settings: NodeSettings) -> Figures:
+    """Returns the operator's VEIL_CAPACITY_* limits, with 0 for one that is not set."""
     return Figures(
         cpu_milli=settings.capacity_cpus * 1000,
         memory_bytes=settings.capacity_memory_gib << 30,
@@ -173,8 +173,9 @@ def daemon_socket(settings: NodeSettings) -> Path | None:
 
 
 def make_image_store(settings: NodeSettings) -> Runtime:
-    """Returns a driver for images alone, beside a node that runs: it sees no containers, whose output two drivers would write
-    twice.
+    """Returns a driver for images, for use beside a running node.
+
+    It sees no containers, or their output would be written twice.
     """
     if settings.runtime != "docker":
         return make_runtime(settings, for_containers=False)
@@ -211,9 +212,9 @@ def make_networks(
     if settings.runtime == "docker":
         return RuntimeNetworks()
 
-    def tell(attached: Iterable[Attached]) -> None:
+    def report_attached(attached: Iterable[Attached]) -> None:
         if services is not None:
-            services.tell(map(_served, attached))
+            services.tell(map(_to_served_instance, attached))
 
     networks = networks_in(
         settings.directory / "networks",
@@ -221,7 +222,7 @@ def make_networks(
         plugins=settings.cni_plugins,
         allowed=settings.network_allow,
         block=OwnBlock(settings.pod_network, block_number, settings.network_subnet) if settings.pod_network else None,
-        tell=tell,
+        tell=report_attached,
         policies=services.policies if services is not None else lambda namespace: FREE,
     )
     if services is not None:
@@ -229,16 +230,16 @@ def make_networks(
     return networks
 
 
-def _served(one: Attached) -> ServedInstance:
+def _to_served_instance(attached: Attached) -> ServedInstance:
     return ServedInstance(
-        address=str(one.address),
-        namespace=one.namespace,
-        names=one.names,
-        own=one.own,
-        instance=one.instance,
-        ports=one.listens,
-        udp_ports=one.datagrams,
-        reach=one.reach,
-        uplink=one.uplink,
-        network=one.network,
+        address=str(attached.address),
+        namespace=attached.namespace,
+        names=attached.names,
+        own=attached.own,
+        instance=attached.instance,
+        ports=attached.listens,
+        udp_ports=attached.datagrams,
+        reach=attached.reach,
+        uplink=attached.uplink,
+        network=attached.network,
     )

@@ -28,7 +28,7 @@ NODE = "this node"
 
 
 @lru_cache(maxsize=2)
-def _trusted(policy: bytes) -> tuple[TrustedSigner, ...] | None:
+def _policy_signers(policy: bytes) -> tuple[TrustedSigner, ...] | None:
     """Returns the policy's signers; None if this version cannot read them."""
     try:
         return signers_in(policy)
@@ -49,12 +49,12 @@ class SignedImages:
         self._own = own
         self._roots: dict[bytes, bytes] = {}
         self._declined: dict[tuple[ObjectId, int], float] = {}
-        """Until when, by workload and template generation."""
+        """Until when each template is declined, by workload and template generation."""
 
     @property
     def restricts(self) -> bool:
         """True if the cluster or this node names signers."""
-        return bool(self._own) or _trusted(self._projection.policy()) != ()
+        return bool(self._own) or _policy_signers(self._projection.policy()) != ()
 
     @property
     def problem(self) -> str:
@@ -65,7 +65,9 @@ class SignedImages:
         """Looks for cosign, and fetches the policy's trusted roots. Raises MeshUnavailable while one is on no reachable node."""
         if self.restricts:
             await self.verifier.look_for_cosign()
-        for digest in {one.trusted_root for one in _trusted(self._projection.policy()) or () if self._lacks_root(one)}:
+        for digest in {
+            signer.trusted_root for signer in _policy_signers(self._projection.policy()) or () if self._lacks_root(signer)
+        }:
             try:
                 self._roots[digest] = await self._mesh.get(Digest(digest), deadline_s=FETCH_TIMEOUT_S)
             except NotFound:
@@ -89,10 +91,10 @@ class SignedImages:
             if verdict is None:
                 return Refusal(PULLING, f"the signatures of {request.image} are being verified")
             if verdict.signer is None:
-                return self._refused(rule, image, verdict, key)
+                return self._make_refusal(rule, image, verdict, key)
         return None
 
-    def _refused(self, rule: SignerRule, image: ImageToVerify, verdict: SignatureVerdict, key: ReplicaKey) -> Refusal:
+    def _make_refusal(self, rule: SignerRule, image: ImageToVerify, verdict: SignatureVerdict, key: ReplicaKey) -> Refusal:
         if rule.whose == CLUSTER and (problem := self._policy_problem()):
             return Refusal(IMAGE_NOT_VERIFIED, problem)
         expected = " or ".join(signer.words for signer in rule.signers)
@@ -110,21 +112,23 @@ class SignedImages:
         return Refusal(IMAGE_REFUSED_BY_NODE, message)
 
     def _rules(self) -> list[SignerRule]:
-        """The cluster's comes first: what it refuses, no other node would run."""
-        trusted = _trusted(self._projection.policy())
-        usable = tuple(self._signer(one) for one in trusted or () if not self._lacks_root(one))
+        """Returns the rules, the cluster's first: no other node would run an image that it refuses."""
+        trusted = _policy_signers(self._projection.policy())
+        usable = tuple(self._to_image_signer(signer) for signer in trusted or () if not self._lacks_root(signer))
         return [*([SignerRule(CLUSTER, usable)] if trusted != () else []), *([SignerRule(NODE, self._own)] if self._own else [])]
 
-    def _signer(self, one: TrustedSigner) -> ImageSigner:
-        root = self._roots.get(one.trusted_root, b"")
-        subject, caller = one.subject_and_caller
-        return ImageSigner(name=one.name, key=one.key, issuer=one.issuer, subject=subject, trusted_root=root, caller=caller)
+    def _to_image_signer(self, signer: TrustedSigner) -> ImageSigner:
+        root = self._roots.get(signer.trusted_root, b"")
+        subject, caller = signer.subject_and_caller
+        return ImageSigner(
+            name=signer.name, key=signer.key, issuer=signer.issuer, subject=subject, trusted_root=root, caller=caller
+        )
 
-    def _lacks_root(self, one: TrustedSigner) -> bool:
-        return not one.key and one.trusted_root not in self._roots
+    def _lacks_root(self, signer: TrustedSigner) -> bool:
+        return not signer.key and signer.trusted_root not in self._roots
 
     def _policy_problem(self) -> str:
-        if (trusted := _trusted(self._projection.policy())) is None:
+        if (trusted := _policy_signers(self._projection.policy())) is None:
             return "this version of Veil cannot read the policy's signers"
-        lacking = ", ".join(one.name for one in trusted if self._lacks_root(one))
+        lacking = ", ".join(signer.name for signer in trusted if self._lacks_root(signer))
         return f"this node has not received the trusted root of signer {lacking} yet" if lacking else ""

@@ -21,7 +21,7 @@ from veil.node.parts.foundation import Foundation
 log = logging.getLogger(__name__)
 
 START_RETRY_MAX_S = 5.0
-SAY_AGAIN_S = 30.0
+LOG_AGAIN_S = 30.0
 
 CHAIN_WAIT_S = 5.0
 """How long a node that knows its chain waits for it, before it starts without."""
@@ -35,18 +35,18 @@ KNOWN_CHAIN = "known-chain"
 async def start_chain(base: Foundation, stop: asyncio.Event) -> bool:
     """Starts the chain's client, or has it assume the known chain. Returns False if ``stop`` was set. Raises ConfigInvalid."""
     path, chain = base.settings.directory / KNOWN_CHAIN, base.chain
-    known = _known_chain(path, chain.registry)
+    known_id = _known_chain(path, chain.registry)
     try:
-        async with asyncio.timeout(None if known is None else CHAIN_WAIT_S):
+        async with asyncio.timeout(None if known_id is None else CHAIN_WAIT_S):
             if not await until_available(partial(_check, base), stop):
                 return False
     except (TimeoutError, ConfigInvalid) as error:
         # An endpoint that is still fetching its chain has no registry yet.
-        if known is None or (isinstance(error, ConfigInvalid) and chain.chain_id != known):
+        if known_id is None or (isinstance(error, ConfigInvalid) and chain.chain_id != known_id):
             raise
         log.warning("starting without the chain, from this node's last state")
-        chain.assume(known)
-    if chain.chain_id != known:
+        chain.assume(known_id)
+    if chain.chain_id != known_id:
         try:
             replace_file(path, f"{chain.chain_id} {chain.registry}\n".encode())
         except OSError as error:
@@ -80,8 +80,8 @@ def _known_chain(path: Path, registry: str) -> int | None:
 
 
 async def until_available(start: Callable[[], Coroutine[Any, Any, None]], stop: asyncio.Event) -> bool:
-    """Calls ``start`` until it does not raise that something is away. Returns False if ``stop`` was set meanwhile."""
-    starting = asyncio.create_task(_start_again(start))
+    """Calls ``start`` until the chain or the runtime is available. Returns False if ``stop`` was set meanwhile."""
+    starting = asyncio.create_task(_retry_start(start))
     stopping = asyncio.create_task(stop.wait())
     try:
         await asyncio.wait((starting, stopping), return_when=asyncio.FIRST_COMPLETED)
@@ -95,28 +95,28 @@ async def until_available(start: Callable[[], Coroutine[Any, Any, None]], stop: 
         await asyncio.gather(starting, stopping, return_exceptions=True)
 
 
-class _Waiting:
-    """Says what is waited for: when it begins, when the reason changes, and now and then."""
+class _WaitLogger:
+    """Logs what the node waits for: at first, when the reason changes, and every LOG_AGAIN_S."""
 
     def __init__(self) -> None:
-        self._said = ("", float("-inf"))
+        self._last_logged = ("", float("-inf"))
 
     def __call__(self, state: RetryCallState) -> None:
         error = state.outcome.exception() if state.outcome is not None else None
         if not isinstance(error, VeilError):
             return
-        said, said_s = self._said
+        message, logged_s = self._last_logged
         now_s = asyncio.get_running_loop().time()
-        if error.message != said or now_s - said_s >= SAY_AGAIN_S:
-            self._said = (error.message, now_s)
+        if error.message != message or now_s - logged_s >= LOG_AGAIN_S:
+            self._last_logged = (error.message, now_s)
             log.warning("waiting: %s; %s", error.message, error.hint or "the node keeps trying")
 
 
-async def _start_again(start: Callable[[], Coroutine[Any, Any, None]]) -> None:
+async def _retry_start(start: Callable[[], Coroutine[Any, Any, None]]) -> None:
     async for attempt in AsyncRetrying(
         retry=retry_if_exception_type((ChainUnavailable, RuntimeUnavailable)),
         wait=wait_random_exponential(multiplier=0.2, max=START_RETRY_MAX_S),
-        before_sleep=_Waiting(),
+        before_sleep=_WaitLogger(),
         reraise=True,
     ):
         with attempt:

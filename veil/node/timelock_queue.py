@@ -22,22 +22,22 @@ class TimelockQueue:
         self._chain = chain
         self._projection = projection
         self._clock = clock
-        self._known: list[Obj] = []
-        self._known_s = float("-inf")
-        self._one_by_one = asyncio.Lock()
+        self._cached: list[Obj] = []
+        self._cached_s = float("-inf")
+        self._reading = asyncio.Lock()
 
     async def scheduled(self) -> list[Obj]:
-        async with self._one_by_one:
-            if self._clock.monotonic_s() - self._known_s >= KEPT_S:
-                self._known = await self._read()
-                self._known_s = self._clock.monotonic_s()
-            return self._known
+        async with self._reading:
+            if self._clock.monotonic_s() - self._cached_s >= KEPT_S:
+                self._cached = await self._read()
+                self._cached_s = self._clock.monotonic_s()
+            return self._cached
 
     async def _read(self) -> list[Obj]:
-        """Nothing where there is no timelock: what administrators do works at once."""
+        """Returns the scheduled changes; none without a timelock, where administrators' changes apply at once."""
         chain = self._chain
         timelock, _ = await timelock_among(chain, self._projection.roles().get(role_id(ADMIN), []))
         if timelock is None:
             return []
-        told = await read_timelock(chain.endpoints, timelock.address, chain.deploy_block)
-        return [shown(one, chain.registry) for one in told.waiting]
+        history = await read_timelock(chain.endpoints, timelock.address, chain.deploy_block)
+        return [shown(operation, chain.registry) for operation in history.waiting]

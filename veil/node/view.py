@@ -133,5 +133,5 @@ class NodeView:
     def _named_homes(self, object_id: ObjectId) -> tuple[PeerId, ...] | None:
         """Returns the home nodes; None while the registry names none, which the namespace's creator is about to do."""
         row = self._projection.object(KINDS["Workload"], object_id)
-        known = row is not None and envelope_of(row) is not None
-        return (self._projection.namespace(namespace_of(object_id)).homes or None) if known else None
+        is_readable = row is not None and envelope_of(row) is not None
+        return (self._projection.namespace(namespace_of(object_id)).homes or None) if is_readable else None

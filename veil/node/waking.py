@@ -47,7 +47,7 @@ def wake_on_changes(
         for kind in loop.woken_by_kinds:
             by_kind.setdefault(kind, []).append(loop.name)
 
-    def chain_moved() -> None:
+    def on_chain_change() -> None:
         nonlocal revision, log_revision
         if revision != projection.revision:
             wake(*by_registry)
@@ -55,40 +55,40 @@ def wake_on_changes(
             wake(Duty.APPENDS)
         revision, log_revision = projection.revision, projection.log_revision
 
-    def workload_changed(event: WatchEvent) -> None:
+    def on_workload_event(event: WatchEvent) -> None:
         if not reports.is_writing_status:
             wake(Duty.STATUS)
-        wake(*_records_of(event.object))
+        wake(*_recording_duties(event.object))
 
-    def service_changed(event: WatchEvent) -> None:
+    def on_service_event(event: WatchEvent) -> None:
         if not event.is_of_status:  # the loop writes the status itself, whenever the number of ready replicas changes
             wake(Duty.SERVICES)
 
-    projection.subscribe(chain_moved)
+    projection.subscribe(on_chain_change)
 
     def subscribe(kind: str, callback: Callable[[WatchEvent], None]) -> None:
         """Tasks of pools have a loop of their own, and change too often for the others."""
         store.subscribe(kind, lambda event: None if is_task(event.object) else callback(event))
 
-    subscribe("Service", service_changed)
-    subscribe("Workload", workload_changed)
-    subscribe("Instance", lambda event: wake(*_after_instance(event, store)))
+    subscribe("Service", on_service_event)
+    subscribe("Workload", on_workload_event)
+    subscribe("Instance", lambda event: wake(*_duties_for_instance(event, store)))
     for kind in by_kind:
         subscribe(kind, lambda event: wake(*by_kind[event.object["kind"]]))
 
 
-def _after_instance(event: WatchEvent, store: ObjectStore) -> Iterator[Duty]:
-    """Placement asks which Instances there are and which of them end, not how they fare."""
+def _duties_for_instance(event: WatchEvent, store: ObjectStore) -> Iterator[Duty]:
+    """Yields the loops that an Instance's change wakes. Placement needs only which Instances exist, and which are deleted."""
     before, after = event.before, event.object
     yield Duty.STATUS
-    if before is None or event.type == "DELETED" or before["spec"] != after["spec"] or _ends(before) or _ends(after):
+    if before is None or event.type == "DELETED" or before["spec"] != after["spec"] or _is_deleted(before) or _is_deleted(after):
         yield Duty.PLACEMENT
-    if event.type != "DELETED" and _ends(after) and not (before is not None and _ends(before)):
+    if event.type != "DELETED" and _is_deleted(after) and not (before is not None and _is_deleted(before)):
         yield Duty.FOREIGN
     if (before is not None and _is_ready(before)) != (event.type != "DELETED" and _is_ready(after)):
         yield Duty.SERVICES  # a replica that stops has to be out of its services before its preStop hook ends
     workload = store.find("Workload", after["metadata"]["namespace"], after["spec"]["workload"])
-    if workload is not None and Duty.DATA in _records_of(workload):
+    if workload is not None and Duty.DATA in _recording_duties(workload):
         yield Duty.DATA
 
 
@@ -96,11 +96,11 @@ def _is_ready(instance: Obj) -> bool:
     return bool((instance.get("status") or {}).get("ready"))
 
 
-def _ends(instance: Obj) -> bool:
+def _is_deleted(instance: Obj) -> bool:
     return "deletionTimestamp" in instance["metadata"]
 
 
-def _records_of(workload: Obj) -> list[Duty]:
+def _recording_duties(workload: Obj) -> list[Duty]:
     """Returns the loops that record something of the workload; none if its writer has sent a template of another form."""
     spec = workload["spec"]
     try:

@@ -21,7 +21,7 @@ from veil.datasets.admission import DatasetAdmission, WorkloadFacts
 from veil.datasets.images import DatasetImages
 from veil.datasets.site import DatasetFiles, DatasetSite
 from veil.identity import Identity
-from veil.node.runtimes import _served
+from veil.node.runtimes import _to_served_instance
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.runtime.images.registries import Registries
 from veil.runtime.machine.mounts import mount_tmpfs, unmount
@@ -102,7 +102,10 @@ async def test_a_program_on_a_dataset(machine: Machine, services: CarrierSupervi
     await rules(allow=["command"])
     await machine.agent.close()
     machine.networks = networks_in(
-        machine.directory / "networks", subnet=machine.subnet, plugins=PLUGINS, tell=lambda all: services.tell(map(_served, all))
+        machine.directory / "networks",
+        subnet=machine.subnet,
+        plugins=PLUGINS,
+        tell=lambda all: services.tell(map(_to_served_instance, all)),
     )
     machine.datasets = DatasetGuard(DatasetAdmission(site, facts, images, clock, lambda dataset: ""), clock)
     machine.agent = machine.new_agent()

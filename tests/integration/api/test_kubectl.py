@@ -332,7 +332,7 @@ async def test_a_deleted_pod_begins_anew(served: FakeNode, kubectl: Run) -> None
 async def test_events(served: FakeNode, kubectl: Run) -> None:
     shown = served.store.put(an_instance())
     told = InstanceEvents(served.store, SystemClock())
-    told.changed(shown, {}, {"phase": "Creating", "reason": "ImagePullBackOff", "message": "no such image"})
+    told.note_change(shown, {}, {"phase": "Creating", "reason": "ImagePullBackOff", "message": "no such image"})
     listed = (await kubectl("get", "events")).out.splitlines()
     assert listed[0].split() == ["NAME", "LAST", "SEEN", "TYPE", "REASON", "OBJECT", "MESSAGE"]
     assert listed[1].split()[2:5] == ["Warning", "ImagePullBackOff", "hello-1-0"]

@@ -15,7 +15,7 @@ from msgspec import structs
 from tests.doubles.ports import free_port
 from tests.integration.services.site_machine import Machine
 from veil.manifest.validation.validate import read
-from veil.node.sites.planning import planned
+from veil.node.sites.planning import plan_sites
 from veil.services.carrier.sites import PROGRAM
 from veil.types import Obj
 
@@ -65,7 +65,7 @@ async def serve(machine: Machine, *manifests: Obj) -> None:
     for number, manifest in enumerate(manifests):
         manifest["metadata"]["name"] = f"site-{number}"
         objects += read(json.dumps(manifest))
-    status = await machine.serve(*planned(objects, find, held={}, thumbprints={}, own=str, now_s=0).sites)
+    status = await machine.serve(*plan_sites(objects, find, held={}, thumbprints={}, own=str, now_s=0).sites)
     assert not status.reason, status.message
 
 

@@ -162,7 +162,7 @@ async def test_a_home_node_attaches_where_a_host_behind_nat_waits(lan: Company, 
     token = make_token(HOME, CLUSTER, (HOME.peer_id, host), time.time())
     node.supervisor.meet([Meeting(peer=HOME.peer_id, hosts=(home.wire.address,), port=DOOR, token=token)])
     member = Mock(identity=HOME, cluster=CLUSTER)
-    found = Mock(of=AsyncMock(return_value=ServiceAddress(peer=host, hosts=(), port=DOOR, token=token)))
+    found = Mock(address_of=AsyncMock(return_value=ServiceAddress(peer=host, hosts=(), port=DOOR, token=token)))
     uplinks = HomeUplinks(member, ShownHolders(), found, home.supervisor, f"0.0.0.0:{DOOR}")
     spec = {"workload": "pod", "generation": 1, "replica": 0}
     instance = {"metadata": {"namespace": "team-a", "name": "pod-1-0"}, "spec": spec, "status": {"peer": peer_id_text(host)}}

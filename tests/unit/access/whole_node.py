@@ -297,7 +297,7 @@ async def whole_node(
         sessions = _Sessions()
         for part in (node.protocols.logs, node.protocols.execs):
             part._sessions = sessions  # type: ignore[assignment]
-        node.protocols.use._measuring = sessions  # type: ignore[assignment]
+        node.protocols.use._meter = sessions  # type: ignore[assignment]
         node.protocols.use._disk = Mock(held=AsyncMock(return_value={}))
         node.upkeep.membership._publish = AsyncMock()  # type: ignore[method-assign]
         world.projection, world.store, world.view = node.state.projection, node.state.store, node.state.view

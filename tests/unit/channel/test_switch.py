@@ -36,7 +36,7 @@ class Switched:
             make=self._make,
             caught_up=lambda: self.caught_up,
         )
-        node.projection.subscribe(self.switch.look)
+        node.projection.subscribe(self.switch.follow_policy)
 
     def _make(self, path: Path, address: Address) -> Channel:
         self.made.append(path)
@@ -53,7 +53,7 @@ async def test_without_a_channel_nothing_of_it_is_there(world: World, tmp_path: 
     await name(world, "")
     before, protocols = asyncio.all_tasks(), set(world.nodes[0].mesh._handlers)
     switched = Switched(world.nodes[0], tmp_path / "node")
-    switched.switch.look()
+    switched.switch.follow_policy()
     assert await switched.switch.apply_object(WORKLOAD, WEB, Generation(0), envelope()) == 1
     await world.settle()
     assert (switched.made, asyncio.all_tasks(), list((tmp_path / "node").iterdir())) == ([], before, [])
@@ -84,7 +84,7 @@ async def test_it_begins_and_ends_with_the_policy_and_leaves_everything_on_the_c
 async def test_what_the_channel_deleted_can_be_made_anew_without_it(world: World, tmp_path: Path) -> None:
     """Its last number in the channel is higher than the new ones on the chain, also when the channel is back."""
     switched, projection = Switched(world.nodes[0], tmp_path / "node"), world.nodes[0].projection
-    switched.switch.look()
+    switched.switch.follow_policy()
     await asyncio.sleep(1)
     made = await switched.switch.apply_object(WORKLOAD, WEB, Generation(0), envelope())
     made = await switched.switch.apply_object(WORKLOAD, WEB, made, envelope(replicas=2))
@@ -103,14 +103,14 @@ async def test_what_the_channel_deleted_can_be_made_anew_without_it(world: World
 
 async def test_a_node_that_begins_knows_what_was_ahead_before_it_has_read_the_chain(world: World, tmp_path: Path) -> None:
     first = Switched(world.nodes[0], tmp_path / "node")
-    first.switch.look()
+    first.switch.follow_policy()
     await asyncio.sleep(1)
     await first.switch.apply_object(WORKLOAD, WEB, Generation(0), envelope())
     await first.switch.close()
     await name(world, "")
     again = Switched(world.nodes[0], tmp_path / "node")
     again.caught_up = False
-    again.switch.look()
+    again.switch.follow_policy()
     assert len(again.made) == 1
     again.caught_up = True
     await asyncio.sleep(60)

@@ -65,7 +65,7 @@ async def acting_here(whole: Whole) -> dict[str, bool]:
         "replica counts": upkeep.replica_counts._acts(workload),
         "places of claims": upkeep.claim_places._acts(workload),
         "autoscalers": capabilities[AutoscalingCapability]._statuses.acts("default"),
-        "backups": capabilities[BackupCapability]._supervision._standing.acts("default"),
+        "backups": capabilities[BackupCapability]._supervision._context.acts("default"),
         "certificates": capabilities[SitesCapability]._certificates._acts("default"),
     }
 

@@ -110,7 +110,7 @@ async def test_its_loops_run_and_are_woken_by_what_they_name(tmp_path: Path) -> 
 async def test_its_protocol_is_served_and_its_condition_is_on_the_node(tmp_path: Path) -> None:
     async with node_with(tmp_path, Echo()) as whole:
         assert await whole.peers["member"].mesh.request(whole.world.mesh.peer_id, "echo/1", b"hello") == b"hello"
-        with patch("veil.node.conditions.checks.answers", Mock(return_value="")):
+        with patch("veil.node.conditions.checks.check_runtime", Mock(return_value="")):
             await whole.node.health.conditions.sync()
         shown = {one["type"]: one for one in whole.world.store.get("Node", "", "here")["status"]["conditions"]}["Echoing"]
         assert (shown["status"], shown["reason"], shown["message"]) == ("False", "Silent", "no echo")

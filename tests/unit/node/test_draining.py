@@ -45,7 +45,7 @@ class Drained:
     def sync(self, *, off_duty: bool) -> None:
         self.draining.sync(off_duty=off_duty)
         for key in self.draining.wanting_turns():
-            self.draining.hear(key, self.verdict)
+            self.draining.apply_verdict(key, self.verdict)
         self.draining.sync(off_duty=off_duty)
 
     def ask(self, node: str = "node-1") -> Obj:

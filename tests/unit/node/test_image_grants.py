@@ -10,7 +10,7 @@ import pytest
 from tests.doubles.clocks import HandClock
 from veil.agent.warnings import InstanceWarnings
 from veil.node.conditions.health import ConditionVerdict
-from veil.node.image_grants import LOOK_S, ImagesGiven
+from veil.node.image_grants import CHECK_S, ImagesGiven
 from veil.runtime.images.reference import parse_reference
 from veil.runtime.images.registries import Registries
 
@@ -31,7 +31,7 @@ async def test_registries_and_logins_that_others_no_longer_have_are_named(logins
     given = ImagesGiven(standing, Registries(logins=logins), clock)
     assert await given.check() == "10.1.2.3 (shop/db-1-0, bank/db-1-0)"
     standing.others_images.return_value = {PUBLIC: ["shop/web-1-0"]}
-    clock.time_s += LOOK_S
+    clock.time_s += CHECK_S
     assert await given.check() == ConditionVerdict(True, "LoginNotShared", "93.184.215.14 (shop/web-1-0)")
     shared = ImagesGiven(standing, Registries(logins=logins, shared=True), clock)
     assert await shared.check() == ""

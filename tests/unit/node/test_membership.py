@@ -330,8 +330,8 @@ async def test_what_agrees_with_the_registry_is_not_encoded_again_until_either_c
 ) -> None:
     made, chain, addresses = membership(world, tmp_path)
     world.register(world.identity, name="node-1")
-    forms = Mock(wraps=made._form)
-    monkeypatch.setattr(made, "_form", forms)
+    forms = Mock(wraps=made._to_cluster_format)
+    monkeypatch.setattr(made, "_to_cluster_format", forms)
     for _ in range(3):
         await made.sync()
     assert (forms.call_count, chain.infos) == (1, [])

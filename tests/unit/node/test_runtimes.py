@@ -8,7 +8,7 @@ import psutil
 import pytest
 
 from veil.agent.machine.capacity import SYSTEM_RESERVE
-from veil.node.runtimes import MEMORY_LEAST_BYTES, _together, weight_of
+from veil.node.runtimes import MEMORY_LEAST_BYTES, _limits_of_all, weight_of
 from veil.settings.node import NodeSettings
 
 
@@ -22,7 +22,7 @@ def settings(directory: Path, **changed: Any) -> NodeSettings:
 )
 def test_who_gives_a_part_of_the_processors_keeps_the_others(tmp_path: Path, changed: dict[str, Any], part: float) -> None:
     """But for development clusters, whose nodes share a machine of one person."""
-    assert _together(settings(tmp_path, **changed)).cpu_milli == int(1000 * len(os.sched_getaffinity(0)) * part)
+    assert _limits_of_all(settings(tmp_path, **changed)).cpu_milli == int(1000 * len(os.sched_getaffinity(0)) * part)
 
 
 def test_containers_weigh_what_was_promised_to_them() -> None:
@@ -32,16 +32,18 @@ def test_containers_weigh_what_was_promised_to_them() -> None:
 
 def test_an_operator_can_give_figures_instead_of_a_share(tmp_path: Path) -> None:
     machine = psutil.virtual_memory().total
-    given = _together(settings(tmp_path, capacity_cpus=1, capacity_memory_gib=1))
+    given = _limits_of_all(settings(tmp_path, capacity_cpus=1, capacity_memory_gib=1))
     assert given.cpu_milli == (1000 if len(os.sched_getaffinity(0)) > 1 else 0)
     assert given.memory_bytes == min(1 << 30, machine) - SYSTEM_RESERVE.memory_bytes
-    assert _together(settings(tmp_path, capacity_cpus=4096, capacity_memory_gib=1 << 20)) == _together(settings(tmp_path))
+    assert _limits_of_all(settings(tmp_path, capacity_cpus=4096, capacity_memory_gib=1 << 20)) == _limits_of_all(
+        settings(tmp_path)
+    )
 
 
 def test_what_the_node_uses_itself_is_not_the_containers(tmp_path: Path) -> None:
     whole = psutil.virtual_memory().total - SYSTEM_RESERVE.memory_bytes
-    assert _together(settings(tmp_path)).memory_bytes <= whole
-    given = [_together(settings(tmp_path), own_bytes).memory_bytes for own_bytes in (0, 700 << 20, 1 << 50)]
+    assert _limits_of_all(settings(tmp_path)).memory_bytes <= whole
+    given = [_limits_of_all(settings(tmp_path), own_bytes).memory_bytes for own_bytes in (0, 700 << 20, 1 << 50)]
     assert given == [given[0], given[0] - (700 << 20), MEMORY_LEAST_BYTES]
 
 
@@ -52,4 +54,4 @@ def test_containers_leave_threads_to_the_machine(
     monkeypatch.setattr("veil.node.runtimes.KERNEL_SETTINGS", tmp_path)
     (tmp_path / "pid_max").write_text(f"{pid_max}\n")
     (tmp_path / "threads-max").write_text(f"{threads_max}\n")
-    assert _together(settings(tmp_path)).pids == 30000
+    assert _limits_of_all(settings(tmp_path)).pids == 30000

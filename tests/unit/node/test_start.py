@@ -73,7 +73,7 @@ async def test_the_log_hides_the_figures_of_what_the_agent_is_to_run(monkeypatch
     monkeypatch.setattr(duties, "desired_instances", lambda *_, **__: {Mock(): wanted})
     parts = MagicMock()
     parts.base.identity.peer_id = bytes(38)
-    parts.work.updated_objects.applied_to = lambda desired, bindings: desired
+    parts.work.updated_objects.apply_to = lambda desired, bindings: desired
     made = Duties(parts)
     assert made.figures.without("a limit of 3145728 bytes") == "a limit of 3145728 bytes"
     await made._sync_agent()

@@ -48,7 +48,7 @@ def test_token_and_kubeconfig_are_the_owners_alone_and_stay(tmp_path: Path) -> N
     token = endpoint.token()
     url = endpoint.announce(4567)
     assert url == "https://127.0.0.1:4567"
-    endpoint.say({})
+    endpoint.write_status({})
     assert url in (tmp_path / "endpoint.json").read_text()
     for name in ("token", "kubeconfig", "server.key", "ca.key"):
         assert stat.S_IMODE((tmp_path / "api" / name).stat().st_mode) == 0o600, name
@@ -108,13 +108,13 @@ def test_a_machine_without_a_network_is_reached_from_itself(tmp_path: Path, monk
 
 def test_what_runs_is_said_in_a_file_and_a_full_disk_is_no_bug(tmp_path: Path) -> None:
     endpoint = Endpoint(settings(tmp_path))
-    endpoint.say({"meshd": 7})
+    endpoint.write_status({"meshd": 7})
     said = tmp_path / "endpoint.json"
     assert json.loads(said.read_text()) == {"api": "", "pids": {"meshd": 7}}
     (tmp_path / ".endpoint.json.new").mkdir()
-    endpoint.say({"meshd": 7})
+    endpoint.write_status({"meshd": 7})
     with pytest.raises(StorageUnavailable):
-        endpoint.say({"meshd": 8})
+        endpoint.write_status({"meshd": 8})
 
 
 # conditions

@@ -21,7 +21,7 @@ TERMS = {
 async def reports(directory: Path) -> list[Obj]:
     guests, answers = guests_in(directory, SystemClock()), []
     guests.book.notices[binding(0).key.text] = GuestNotice(NoticeCause.NOT_LENT, 1_700_000_000)
-    viewpoint, reclaiming = Mock(peer=bytes(32)), Mock(unfinished=lambda: [binding(0)], figures=lambda _: SIZE)
+    viewpoint, reclaiming = Mock(peer=bytes(32)), Mock(unfinished_bindings=lambda: [binding(0)], figures=lambda _: SIZE)
     viewpoint.name = lambda: "node-1"
     with patch("veil.node.lending.desk.lendable_machine", return_value=LendableMachine(size=SIZE, most=SIZE, spare_disk_bytes=0)):
         for runtime, terms in TERMS.items():

@@ -33,7 +33,7 @@ from veil.manifest.ending import WorkOutcome
 from veil.manifest.kubernetes import task_pools
 from veil.node.conditions.health import Condition, ConditionVerdict, NodeHealth
 from veil.node.draining import Draining
-from veil.node.epochs.facts import facts_of
+from veil.node.epochs.facts import epoch_facts
 from veil.node.free_room.exposure import Exposure
 from veil.node.gitops.previews import Previews
 from veil.node.peers.auditing import Auditing
@@ -152,7 +152,7 @@ def _numbered() -> Obj:
 def _exposure(directory: Path) -> Obj:
     with closing(Journal(directory / "journal.db", DISK_KEY)) as journal:
         exposure = Exposure(journal.counters, SystemClock(), 10, lambda _: {OPERATOR})
-        exposure.answered(HELLO, with_reserve=True)
+        exposure.count_round(HELLO, with_reserve=True)
         return exposure.facts()
 
 
@@ -173,7 +173,11 @@ async def _world(exposure: Obj) -> World:
     parts = Mock(key_epoch=example(inspect.type_info(KeyEpoch), count(1)), decryptor=None)
     state = Condition("Registered", "Active", "NotActive", _unwell)
     await NodeHealth(
-        world.store, lambda: "node-1", [state], lambda: NOW, lambda: facts_of(parts, world.projection, ClusterPolicy()) | exposure
+        world.store,
+        lambda: "node-1",
+        [state],
+        lambda: NOW,
+        lambda: epoch_facts(parts, world.projection, ClusterPolicy()) | exposure,
     ).sync()
     return world
 
@@ -205,7 +209,7 @@ async def _audited(node: FakeNode, world: World) -> None:
     )
     (row,) = world.projection.log(3)
     found = Report((Result("evaluation", CheckState.LIE, "another result", (world.identity.peer_id,)),))
-    node.auditor.reports[PLACEMENT] = auditing._shown(PLACEMENT, Evidence(row=row, index=0, bound=_bound(world)), found)
+    node.auditor.reports[PLACEMENT] = auditing._format_report(PLACEMENT, Evidence(row=row, index=0, bound=_bound(world)), found)
     node.auditor.transcripts[PLACEMENT] = await auditing.transcript(PLACEMENT)
 
 

@@ -20,7 +20,7 @@ PAUSES = (
     "cli.objects.backup.POLL_S",
     "cli.objects.restore.POLL_S",
     "node.backups.errands.POLL_S",
-    "node.backups.restores.LOOK_S",
+    "node.backups.restores.POLL_S",
 )
 SKIPPED = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings"}}
 

@@ -67,7 +67,7 @@ class GuestAccounts:
         self.check(account)
         if len(self._sockets) >= GUESTS_MAX:
             visiting = self.visiting()
-            unused = next((one for one in self._sockets if one not in visiting), None)
+            unused = next((guest for guest in self._sockets if guest not in visiting), None)
             if unused is None:
                 raise Forbidden(
                     f"GUESTS_MAX={GUESTS_MAX} accounts are already signed in to this node",

@@ -9,7 +9,7 @@ from veil.api.access.tls import ApiCertificates, ensure_certificates, server_con
 from veil.errors import ConfigInvalid
 from veil.types import Clock
 
-LOOK_S = 60.0
+POLL_S = 60.0
 
 CHECK_S = 86400.0
 """How often a child process checks the node's own certificates while neither its names nor its clock jump."""

@@ -38,9 +38,9 @@ class Endpoint:
         self.name = settings.name
         self.socket = settings.directory / "api.sock"
         self.controllers_socket = settings.directory / "ctl.sock"
-        self._said = settings.directory / "endpoint.json"
+        self._status_file = settings.directory / "endpoint.json"
         self._port_file = self.directory / "port"
-        self._last_said = ""
+        self._last_status = ""
         self._config: KubeConfig | None = None
         self._bound_port = 0
         self.tls = OwnCertificates(self.directory, self._certified_names, clock or SystemClock())
@@ -60,7 +60,7 @@ class Endpoint:
         return ensure_token(self.directory / "token")
 
     def _certified_names(self) -> list[str]:
-        """The certificate is the console's too."""
+        """Returns the names in the node's certificate, which the API and the console share."""
         return [*self.names(self.host), *(self.names(self._console[0]) if self._console else ()), "localhost"]
 
     def names(self, host: str) -> list[str]:
@@ -70,8 +70,8 @@ class Endpoint:
         """
         if host not in EVERYWHERE:
             return [*self._names, host]
-        here = sorted(map(str, machine_addresses()), key=lambda address: address not in self._announced)
-        return list(dict.fromkeys([*self._names, *(here or ["127.0.0.1"]), *self._announced]))
+        addresses = sorted(map(str, machine_addresses()), key=lambda address: address not in self._announced)
+        return list(dict.fromkeys([*self._names, *(addresses or ["127.0.0.1"]), *self._announced]))
 
     def announce(self, port: int) -> str:
         """Writes the port and the kubeconfigs where they differ, and returns the URL."""
@@ -104,14 +104,14 @@ class Endpoint:
             await self.tls.renew()
             self.announce(self._bound_port)
 
-    def say(self, pids: dict[str, int]) -> None:
+    def write_status(self, pids: dict[str, int]) -> None:
         """Writes the file that `veil dev status` and service managers read. Raises StorageUnavailable."""
         text = json.dumps({"api": self._config.server if self._config else "", "pids": pids}) + "\n"
-        if text == self._last_said:
+        if text == self._last_status:
             return
         try:
-            with replacing(self._said, mode=ORDINARY_MODE) as file:
+            with replacing(self._status_file, mode=ORDINARY_MODE) as file:
                 file.write(text.encode())
         except OSError as error:
-            raise StorageUnavailable(f"{self._said}: {error.strerror}", hint="make room on the disk") from error
-        self._last_said = text
+            raise StorageUnavailable(f"{self._status_file}: {error.strerror}", hint="make room on the disk") from error
+        self._last_status = text

@@ -21,7 +21,7 @@ from veil.signin.sign_ins import SignIns
 from veil.types import Address, Obj, Secret
 
 MARK_CHARS = 8
-"""Of the token's SHA-256: enough to find it in a file with several, and nothing to anybody who has none."""
+"""How many digits of the token's SHA-256 the login page gets: enough to pick it from a file with several."""
 
 
 class NodeLogin:
@@ -49,26 +49,26 @@ class NodeLogin:
 
     async def admit(self, given: Mapping[str, str], host: str) -> Visitor:
         if given.get("token", "").startswith((PROGRAM_PREFIX, SESSION_PREFIX)):
-            return self._holder(given["token"])
+            return self._token_visitor(given["token"])
         if "token" in given:
             if not hmac.compare_digest(given["token"].encode(), self._token.reveal()):
                 raise Forbidden("that is not this node's token", hint="it is in api/kubeconfig in the node's directory")
-            return self._own()
+            return self._operator_visitor()
         nonce = given.get("nonce", "")
-        asked = self._texts.read(nonce, host)
-        if asked is None:
+        challenge = self._texts.read(nonce, host)
+        if challenge is None:
             raise Forbidden("the sign-in message is unknown, has expired or was already used", hint="sign in again")
-        if signer_of(asked.text, given.get("signature", "")) != asked.account:
+        if signer_of(challenge.text, given.get("signature", "")) != challenge.account:
             raise Forbidden(
-                f"the signature is not from {asked.account}",
+                f"the signature is not from {challenge.account}",
                 hint="sign with the account's own key; a contract account cannot sign in",
             )
-        if self._guests.is_operator(asked.account):
+        if self._guests.is_operator(challenge.account):
             self._texts.spend(nonce)
-            return self._own()
-        self._guests.check(asked.account)
+            return self._operator_visitor()
+        self._guests.check(challenge.account)
         self._texts.spend(nonce)
-        return Visitor(self._at(await self._guests.socket_of(asked.account)), asked.account)
+        return Visitor(self._config_for(await self._guests.socket_of(challenge.account)), challenge.account)
 
     async def provider_page(self, host: str) -> Obj:
         offer = await self._users().people().offer_page(f"https://{host}/")
@@ -81,38 +81,38 @@ class NodeLogin:
         return Halves(secret[: len(secret) // 2], secret[len(secret) // 2 :]), session.user
 
     def visitor(self, halves: Halves, admitted: Visitor | None) -> Visitor | None:
-        token = _joined(halves)
+        token = _join_halves(halves)
         if admitted is not None:
             if admitted.config.token is None:
                 return admitted
             token = admitted.config.token.reveal().decode()
         try:
-            return self._holder(token)
+            return self._token_visitor(token)
         except (Refused, Unavailable):
             return None
 
     async def end(self, halves: Halves) -> None:
         if self._sign_ins is not None:
-            await self._sign_ins.sign_out(_joined(halves))
+            await self._sign_ins.sign_out(_join_halves(halves))
 
     def _users(self) -> SignIns:
         if self._sign_ins is None:
             raise Forbidden("this node has no users", hint="use the node's token")
         return self._sign_ins
 
-    def _holder(self, token: str) -> Visitor:
+    def _token_visitor(self, token: str) -> Visitor:
         user = self._users().credential(token).user
         namespace = next((grant.namespace for grant in user.grants if grant.namespace), "default")
-        return Visitor(replace(self._at(self._socket), token=Secret(token.encode()), namespace=namespace), user=user.name)
+        return Visitor(replace(self._config_for(self._socket), token=Secret(token.encode()), namespace=namespace), user=user.name)
 
-    def _own(self) -> Visitor:
-        return Visitor(self._at(self._socket))
+    def _operator_visitor(self) -> Visitor:
+        return Visitor(self._config_for(self._socket))
 
-    def _at(self, socket: Path) -> KubeConfig:
+    def _config_for(self, socket: Path) -> KubeConfig:
         return KubeConfig(server=f"unix://{socket}", context=self._name)
 
 
-def _joined(halves: Halves) -> str:
+def _join_halves(halves: Halves) -> str:
     return f"{SESSION_PREFIX}{halves.cookie}{halves.key}" if len(halves.cookie) == len(halves.key) else ""
 
 

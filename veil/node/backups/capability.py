@@ -15,7 +15,7 @@ from veil.node.backups.leftovers import BackupLeftovers
 from veil.node.backups.local_claims import LocalClaims
 from veil.node.backups.renewal import RENEWAL_S, renew_rules
 from veil.node.backups.restores import Restores
-from veil.node.backups.supervision import BACKUPS_S, BackupStanding, BackupSupervision
+from veil.node.backups.supervision import BACKUPS_S, BackupContext, BackupSupervision
 from veil.node.backups.work import ClaimWork, access_of
 from veil.node.instances.replicas import object_of
 from veil.node.loop import Periodic
@@ -73,7 +73,7 @@ def _make_jobs(base: Foundation, state: ClusterState, work: Execution) -> Backup
         here=place_of(base.identity.peer_id),
         desired=work.hosting.agent.desired,
         phase=partial(_phase, work),
-        ending=lambda: [one.key for one in work.placement.bindings() if one.state == "superseded"],
+        ending=lambda: [binding.key for binding in work.placement.bindings() if binding.state == "superseded"],
         guests=work.hosting.volumes.guest_claims if isinstance(work.hosting, MachineHosting) else None,
     )
     has_directories = not isinstance(base.runtime, KubernetesNamespace)
@@ -95,16 +95,16 @@ def _make_supervision(base: Foundation, state: ClusterState, writer: ChainWriter
         name_of=state.viewpoint.name_of,
     )
     ledger = BackupLedger(store, writer.apply, is_newest=partial(_is_newest, state))
-    held = partial(_held, state)
+    held = partial(_held_claims, state)
     leftovers = BackupLeftovers(store, base.clock, acts=acts, apply=writer.apply, delete=writer.delete, held=held)
-    standing = BackupStanding(
+    context = BackupContext(
         acts=acts,
         place=place_of(base.identity.peer_id),
         least_version=lambda: least_version_in(state.projection.policy()),
         tidy=leftovers.sync,
     )
     restores = Restores(store, errands, ledger, base.clock, base.random)
-    return BackupSupervision(store, base.clock, standing, errands, ledger, restores)
+    return BackupSupervision(store, base.clock, context, errands, ledger, restores)
 
 
 def _holder_at(state: ClusterState, place: str, namespace: str, name: str) -> DataHolder | None:
@@ -113,8 +113,8 @@ def _holder_at(state: ClusterState, place: str, namespace: str, name: str) -> Da
     return data_holder(state.view, place, space, users=users, homes=state.view.access.homes(space))
 
 
-def _held(state: ClusterState) -> list[ClaimAddress]:
-    return [one.address for one in deleted_claims(state.projection) if one.is_held]
+def _held_claims(state: ClusterState) -> list[ClaimAddress]:
+    return [claim.address for claim in deleted_claims(state.projection) if claim.is_held]
 
 
 def _is_newest(state: ClusterState, obj: Obj) -> bool:
@@ -124,5 +124,5 @@ def _is_newest(state: ClusterState, obj: Obj) -> bool:
 
 
 def _phase(work: Execution, key: ReplicaKey) -> str:
-    said = work.placement.said(key)
-    return said.phase if said is not None else ""
+    status = work.placement.said(key)
+    return status.phase if status is not None else ""

@@ -48,39 +48,45 @@ class ClaimBackups:
         return next(iter(before_losses(self.copies[: self.copies.index(copy) + 1])), None)
 
 
-def copy_to_restore(known: ClaimBackups, at: str, *, confirmed: bool) -> ListedCopy:
-    """Returns the backup of :func:`chosen_copy`. Without ``at``, a claim that has no files gets the newest that is not empty.
+def copy_to_restore(backups: ClaimBackups, at: str, *, confirmed: bool) -> ListedCopy:
+    """Returns the backup of :func:`choose_copy`. Without ``at``, a claim that has no files gets the newest that is not empty.
 
     Raises RestoreNeedsConfirmation for a doubtful one that is not ``confirmed``, and what that function raises.
     """
-    filled = [one for one in known.copies if one.size_bytes] if not (at or known.has_files) else []
-    copy = chosen_copy(known.name, filled or known.copies, at)
-    if confirmed or not (doubt := _doubt(known, copy, is_named=bool(at))):
+    filled = [backup for backup in backups.copies if backup.size_bytes] if not (at or backups.has_files) else []
+    copy = choose_copy(backups.name, filled or backups.copies, at)
+    if confirmed or not (objection := _objection(backups, copy, is_named=bool(at))):
         return copy
-    own = [one for one in known.copies if one.size_bytes and one.id not in (known.earlier or ()) and not known.fuller_than(one)]
-    better = known.fuller_than(copy) or (own[-1] if own else None)
-    other = f"`--at {better.id[:8]}` takes the backup of {_described(better)}; " if better else ""
+    sound = [
+        backup
+        for backup in backups.copies
+        if backup.size_bytes and backup.id not in (backups.earlier or ()) and not backups.fuller_than(backup)
+    ]
+    better = backups.fuller_than(copy) or (sound[-1] if sound else None)
+    other = f"`--at {better.id[:8]}` takes the backup of {_describe(better)}; " if better else ""
     raise RestoreNeedsConfirmation(
-        f"the backup {copy.id[:8]} of {known.name}, of {_described(copy)}, {doubt}, so nothing was changed",
+        f"the backup {copy.id[:8]} of {backups.name}, of {_describe(copy)}, {objection}, so nothing was changed",
         hint=f"{other}`--yes` restores this one anyway",
     )
 
 
-def _doubt(known: ClaimBackups, copy: ListedCopy, *, is_named: bool) -> str:
+def _objection(backups: ClaimBackups, copy: ListedCopy, *, is_named: bool) -> str:
     """Returns what speaks against a backup. Where nothing can be lost, only a choice that the user did not make is doubted."""
-    has_data, is_emptied = known.has_files or known.is_waiting, known.fuller_than(copy) is not None
+    has_data, is_emptied = backups.has_files or backups.is_waiting, backups.fuller_than(copy) is not None
     if not copy.size_bytes and has_data:
         return "is empty, and would take the place of data"
     if is_emptied and (has_data or not is_named):
         return "has less than a tenth of an older backup's data"
-    return "was made of an earlier claim, and this one has data" if known.has_files and copy.id in (known.earlier or ()) else ""
+    return (
+        "was made of an earlier claim, and this one has data" if backups.has_files and copy.id in (backups.earlier or ()) else ""
+    )
 
 
-def _described(copy: ListedCopy) -> str:
+def _describe(copy: ListedCopy) -> str:
     return f"{rfc3339(copy.at_s)} with {copy.size_bytes:,} bytes"
 
 
-def chosen_copy(name: str, copies: Sequence[ListedCopy], at: str) -> ListedCopy:
+def choose_copy(name: str, copies: Sequence[ListedCopy], at: str) -> ListedCopy:
     """Returns the backup whose ID begins with ``at``, or the newest up to the time ``at``; without one, the newest.
 
     Raises NotFound, InvalidInput.
@@ -88,17 +94,17 @@ def chosen_copy(name: str, copies: Sequence[ListedCopy], at: str) -> ListedCopy:
     if not copies:
         raise NotFound(f"there is no backup of {name}, so nothing was changed", hint=f"see `veil backup list pvc/{name}`")
     if _COPY_ID.fullmatch(at):
-        found = [one for one in copies if one.id.startswith(at)]
+        matching = [backup for backup in copies if backup.id.startswith(at)]
     else:
-        found = [one for one in copies if not at or one.at_s <= _time_s(at)]
-    if not found:
-        oldest = rfc3339(min(one.at_s for one in copies))
+        matching = [backup for backup in copies if not at or backup.at_s <= _time_s(at)]
+    if not matching:
+        oldest = rfc3339(min(backup.at_s for backup in copies))
         raise NotFound(f"there is no backup of {name} for {at}, so nothing was changed", hint=f"the oldest is of {oldest}")
-    return max(reversed(found), key=lambda one: one.at_s)
+    return max(reversed(matching), key=lambda backup: backup.at_s)
 
 
 def _time_s(text: str) -> float:
-    """A time without a zone is in UTC, and a day means its end."""
+    """Parses a time or a day. A time without a zone is in UTC, and a day means its end."""
     try:
         at = datetime.fromisoformat(f"{text}T23:59:59" if len(text) == len("2026-12-24") else text)
         return at.replace(tzinfo=at.tzinfo or UTC).timestamp()
@@ -108,11 +114,17 @@ def _time_s(text: str) -> float:
         ) from None
 
 
-def bound_together(name: str, workloads: Sequence[Obj]) -> set[str]:
+def claims_sharing_node(name: str, workloads: Sequence[Obj]) -> set[str]:
     """Returns the PersistentVolumeClaims that have to be on one node with ``name``, because replicas have them together."""
-    found, more = set[str](), {name}
-    while more:
-        found |= more
-        groups = [claims_of(one, own.replica if (own := as_own(one, claim)) else 0) for one in workloads for claim in more]
-        more = set[str]().union(*(group for group in groups if more.intersection(group))) - found
-    return found
+    together, added = set[str](), {name}
+    while added:
+        together |= added
+        neighbours: set[str] = set()
+        for workload in workloads:
+            for claim in added:
+                own = as_own(workload, claim)
+                group = claims_of(workload, own.replica if own else 0)
+                if added.intersection(group):
+                    neighbours.update(group)
+        added = neighbours - together
+    return together

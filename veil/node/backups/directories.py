@@ -12,7 +12,7 @@ FOLDERS_MAX = 256
 
 
 def is_empty(directory: Path) -> bool:
-    """True if it is missing, or has nothing but folders: a mount with a subPath makes those."""
+    """True if the directory is missing, or has nothing but folders: a mount with a subPath makes those."""
     errors: list[OSError] = []
     for count, (_, _, files) in enumerate(os.walk(directory, onerror=errors.append), 1):
         if files or count > FOLDERS_MAX:
@@ -21,7 +21,7 @@ def is_empty(directory: Path) -> bool:
 
 
 def place_aside(directory: Path, now_ms: int) -> Path | None:
-    """Returns where the present data is to go; None if there is none. The node takes it for that of a deleted claim."""
+    """Returns where to move the present data, which is then kept like a deleted claim's; None if there is no data."""
     if not directory.is_dir() or not any(directory.iterdir()):
         return None
     home = directory.parent.with_name(f"{directory.parent.name}.before-{now_ms}")
@@ -33,7 +33,7 @@ def note_restore(directory: Path, job: bytes) -> None:
     """Notes which directory a restore begins with, unless an earlier attempt of that job has replaced it. Raises OSError."""
     if not was_replaced(directory, job):
         directory.parent.mkdir(parents=True, exist_ok=True)
-        with _note(directory).open("w") as file:
+        with _note_path(directory).open("w") as file:
             file.write(f"{job.hex()} {_inode(directory)}")
             file.flush()
             os.fsync(file.fileno())
@@ -42,12 +42,12 @@ def note_restore(directory: Path, job: bytes) -> None:
 def was_replaced(directory: Path, job: bytes) -> bool:
     """True if that restore has put a backup in place. A restore exchanges directories, so the inode tells."""
     with suppress(FileNotFoundError):
-        noted_job, _, inode = _note(directory).read_text().partition(" ")
+        noted_job, _, inode = _note_path(directory).read_text().partition(" ")
         return noted_job == job.hex() and inode != str(_inode(directory))
     return False
 
 
-def _note(directory: Path) -> Path:
+def _note_path(directory: Path) -> Path:
     return directory.with_name(f".{directory.name}.restore")
 
 

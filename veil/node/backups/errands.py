@@ -57,7 +57,7 @@ class Errands:
         self._random = random
         self._access_of = access_of
         self._holder_at = holder_at
-        self._here = here
+        self._serve_locally = here
         self._name_of = name_of
 
     def has_node(self, claim: BackedClaim) -> bool:
@@ -83,14 +83,14 @@ class Errands:
             raise NotFound(
                 f"there is no Secret {rule.secret} in namespace {claim.namespace}", hint="create it: it names the repository"
             )
-        shown = self._store.find(CLAIM, claim.namespace, claim.name)
+        stored = self._store.find(CLAIM, claim.namespace, claim.name)
         return BackupOrder(
             id=id or self._random.bytes(16),
             action=action,
             claim=claim.address,
             name=claim.name,
             access=self._access_of(secret, claim),
-            size_bytes=parse_bytes(size_of(shown["spec"])) if shown and shown["spec"] else 0,
+            size_bytes=parse_bytes(size_of(stored["spec"])) if stored and stored["spec"] else 0,
             keep=rule.keep,
             hook=rule.hook,
             hook_container=rule.hook_container,
@@ -102,10 +102,10 @@ class Errands:
         self,
         place: str,
         order: BackupOrder,
-        tell: Callable[[str], None] = lambda step: None,
+        report_step: Callable[[str], None] = lambda step: None,
         is_unwanted: Callable[[], bool] = lambda: False,
     ) -> BackupAnswer:
-        """Has the node at ``place`` carry the order out, and returns its last word. Raises Refused if the job failed.
+        """Has the node at ``place`` carry the order out, and returns its last answer. Raises Refused if the job failed.
 
         Once ``is_unwanted``, the node is asked to stop. The answer then ``is_stopped``, or else the job has gone on to its end.
         Raises Conflict, Forbidden, MeshUnavailable if that node cannot be asked.
@@ -114,22 +114,22 @@ class Errands:
         while True:
             stops = may_stop and is_unwanted()
             try:
-                holder = self._able(place, order)
-                said = await self._ask(holder, BackupStop(id=order.id, claim=order.claim) if stops else order)
+                holder = self._require_holder(place, order)
+                answer = await self._ask(holder, BackupStop(id=order.id, claim=order.claim) if stops else order)
             except Unavailable as error:
                 silences += 1
                 if silences >= SILENCES_MAX or node_at(self._mesh, place) is None:
                     raise MeshUnavailable(f"{name} does not answer: {error.message}") from error
             else:
                 silences = 0
-                if said.error:
-                    raise Refused(f"{name}: {said.error}")
-                if not said.done:
-                    tell(f"{name}: {said.step}")
-                elif stops and not said.is_stopped:
+                if answer.error:
+                    raise Refused(f"{name}: {answer.error}")
+                if not answer.done:
+                    report_step(f"{name}: {answer.step}")
+                elif stops and not answer.is_stopped:
                     may_stop = False
                 else:
-                    return said
+                    return answer
             await asyncio.sleep(POLL_S)
 
     def can_stop(self, place: str) -> bool:
@@ -137,7 +137,7 @@ class Errands:
         member = member_at(self._mesh, place)
         return member is not None and (member.peer == self._mesh.peer_id or knows(compatibility.CLAIM_OBJECTS, member.metadata))
 
-    def _able(self, place: str, order: BackupOrder) -> DataHolder:
+    def _require_holder(self, place: str, order: BackupOrder) -> DataHolder:
         member = member_at(self._mesh, place)
         if member is None or node_at(self._mesh, place) is None:
             raise MeshUnavailable("it is down")
@@ -156,11 +156,11 @@ class Errands:
             )
         return holder
 
-    async def _ask(self, holder: DataHolder, asked: BackupOrder | BackupStop) -> BackupAnswer:
-        peer, payload = holder.peer, encode(asked)
+    async def _ask(self, holder: DataHolder, request: BackupOrder | BackupStop) -> BackupAnswer:
+        peer, payload = holder.peer, encode(request)
         if peer == self._mesh.peer_id:
-            return decode(await self._here(peer, payload), BackupAnswer)
-        if isinstance(asked, BackupStop) or self.can_stop(place_of(peer)):
+            return decode(await self._serve_locally(peer, payload), BackupAnswer)
+        if isinstance(request, BackupStop) or self.can_stop(place_of(peer)):
             return decode(await self._mesh.request(peer, BACKUP, payload, deadline_s=ASK_DEADLINE_S), BackupAnswer)
-        said = decode(await self._mesh.request(peer, OLD_BACKUP, payload, deadline_s=ASK_DEADLINE_S), BackupProgress)
-        return BackupAnswer(**asdict(said))
+        answer = decode(await self._mesh.request(peer, OLD_BACKUP, payload, deadline_s=ASK_DEADLINE_S), BackupProgress)
+        return BackupAnswer(**asdict(answer))

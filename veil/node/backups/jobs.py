@@ -8,7 +8,7 @@ from typing import Any
 
 from veil.access.access import Access
 from veil.errors import Conflict, LimitExceeded, VeilError
-from veil.node.backups.ledger import sentence
+from veil.node.backups.ledger import error_text
 from veil.types import Clock, PeerId
 from veil.wire.claims import ClaimAddress
 from veil.wire.codec import decode, decode_one_of, encode
@@ -58,7 +58,7 @@ class BackupJobs:
         self._jobs: dict[tuple[str, bytes], _Job] = {}
 
     async def serve(self, sender: PeerId, payload: bytes) -> bytes:
-        """Starts an order's job unless it is known, or stops one, and returns how it fares. Raises WireInvalid."""
+        """Starts an order's job unless it is known, or stops one, and returns its progress. Raises WireInvalid."""
         kinds: tuple[Any, Any] = BackupOrder, BackupStop
         return encode(self._answer(sender, decode_one_of(payload, *kinds)))
 
@@ -66,14 +66,14 @@ class BackupJobs:
         """Serves a home node before 0.8.0."""
         return encode(self._answer(sender, decode(payload, BackupOrder)).in_old_form())
 
-    def _answer(self, sender: PeerId, asked: BackupOrder | BackupStop) -> BackupAnswer:
+    def _answer(self, sender: PeerId, request: BackupOrder | BackupStop) -> BackupAnswer:
         try:
-            self._access.check(BACKUP, sender, namespace_id(asked.claim.namespace))
-            if isinstance(asked, BackupStop):
-                return self._stop(asked)
-            job = self._jobs.get((asked.claim.namespace, asked.id)) or self._start(sender, asked)
+            self._access.check(BACKUP, sender, namespace_id(request.claim.namespace))
+            if isinstance(request, BackupStop):
+                return self._stop(request)
+            job = self._jobs.get((request.claim.namespace, request.id)) or self._start(sender, request)
         except VeilError as error:
-            return _failure(sentence(error))
+            return _failure(error_text(error))
         job.asked_s = self._clock.monotonic_s()
         return job.progress
 
@@ -108,26 +108,26 @@ class BackupJobs:
         running = [job for job in self._jobs.values() if job.claim.namespace == order.claim.namespace and not job.task.done()]
         if len(running) >= NAMESPACE_JOBS_MAX:
             raise LimitExceeded(f"the namespace has NAMESPACE_JOBS_MAX={NAMESPACE_JOBS_MAX} jobs here", hint="try again later")
-        before = [job for job in running if job.claim == order.claim and "list" not in (job.action, order.action)]
-        if before and order.action == "copy":
-            raise Conflict(f"a {before[0].action} of this claim is running", hint="try again when it has ended")
+        conflicting = [job for job in running if job.claim == order.claim and "list" not in (job.action, order.action)]
+        if conflicting and order.action == "copy":
+            raise Conflict(f"a {conflicting[0].action} of this claim is running", hint="try again when it has ended")
         job = self._jobs[order.claim.namespace, order.id] = _Job(order.claim, order.action, self._clock.monotonic_s())
-        job.task = asyncio.create_task(self._run(job, sender, order, before), name=f"{order.action} of {order.name}")
+        job.task = asyncio.create_task(self._run(job, sender, order, conflicting), name=f"{order.action} of {order.name}")
         return job
 
-    async def _run(self, job: _Job, sender: PeerId, order: BackupOrder, before: list[_Job]) -> None:
-        """A restore first stops the jobs ``before`` it: the data is about to be replaced."""
+    async def _run(self, job: _Job, sender: PeerId, order: BackupOrder, conflicting: list[_Job]) -> None:
+        """Runs the job. A restore first stops the ``conflicting`` jobs, because it is about to replace their data."""
 
-        def tell(step: str) -> None:
+        def report_step(step: str) -> None:
             job.progress = BackupAnswer(step=step[:TEXT_MAX_CHARS])
 
         try:
-            for other in before:
+            for other in conflicting:
                 other.task.cancel()
                 await asyncio.wait([other.task])
-            job.progress = await self._carry_out(sender, order, tell)
+            job.progress = await self._carry_out(sender, order, report_step)
         except VeilError as error:
-            job.progress = _failure(sentence(error))
+            job.progress = _failure(error_text(error))
         except OSError as error:
             job.progress = _failure(f"the node's disk refuses: {error.strerror}")
         finally:

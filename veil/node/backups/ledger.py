@@ -18,7 +18,7 @@ AGAIN_S = 0.5
 """After a conflict, this node needs a moment to read what the other writer wrote."""
 
 
-def sentence(error: VeilError) -> str:
+def error_text(error: VeilError) -> str:
     """Returns an error with its hint, for a status."""
     return f"{error.message} ({error.hint})" if error.hint else error.message
 
@@ -38,8 +38,8 @@ class BackupLedger:
 
     def require_order(self, claim: BackedClaim, order: RestoreOrder) -> None:
         """Raises Conflict unless the chain has the claim's ``order`` at this step. Another home node may have gone on with it."""
-        record, now = self._store.find(RECORD, claim.namespace, state_name(claim.name)), state_of(claim, self._store).restore
-        is_same = now is not None and (now.id, now.phase, now.released) == (order.id, order.phase, order.released)
+        record, current = self._store.find(RECORD, claim.namespace, state_name(claim.name)), state_of(claim, self._store).restore
+        is_same = current is not None and (current.id, current.phase, current.released) == (order.id, order.phase, order.released)
         if record is None or not is_same or not self._is_newest(record):
             raise Conflict(f"another home node has changed the record of {claim.name}")
 
@@ -47,13 +47,13 @@ class BackupLedger:
         """Replaces the claim's state with what ``change`` makes of the newest one."""
 
         async def write() -> None:
-            self._stored(claim)  # a later claim of that name has the same record
+            self._require_claim(claim)  # a later claim of that name has the same record
             name, before = state_name(claim.name), state_of(claim, self._store)
             if (after := change(before)) != before:
                 live = self._store.find(RECORD, claim.namespace, name)
-                self._keep(await self._apply(Admitted.of(as_record(claim.namespace, name, after)), live))
+                self._store_at_once(await self._apply(Admitted.of(as_record(claim.namespace, name, after)), live))
 
-        await _despite_conflicts(write)
+        await _retry_on_conflict(write)
 
     async def steer(self, claim: BackedClaim, *, check: Callable[[], None], held: bool, place: str | None = None) -> None:
         """Forbids or allows programs to start on the claim. In the same write it gets ``place``, unless that is None.
@@ -63,20 +63,22 @@ class BackupLedger:
 
         async def write() -> None:
             check()
-            live = self._stored(claim)
+            live = self._require_claim(claim)
             status = {PLACES: [place_of_claim(live) if place is None else place], RESTORING: [0] if held else []}
             if (status[PLACES], held) != ([place_of_claim(live)], bool(restoring_of(live))):
-                self._keep(await self._apply(Admitted.of({**live, "status": {**(live.get("status") or {}), **status}}), live))
+                self._store_at_once(
+                    await self._apply(Admitted.of({**live, "status": {**(live.get("status") or {}), **status}}), live)
+                )
 
-        await _despite_conflicts(write)
+        await _retry_on_conflict(write)
 
-    def _stored(self, claim: BackedClaim) -> Obj:
+    def _require_claim(self, claim: BackedClaim) -> Obj:
         live = self._store.find(CLAIM, claim.namespace, claim.name)
         if live is None or address_of(live) != claim.address:
             raise NotFound(f"the claim {claim.name} was deleted")
         return live
 
-    def _keep(self, written: Obj) -> None:
+    def _store_at_once(self, written: Obj) -> None:
         """Shows what was written at once, so that the next step does not decide on the state before it."""
         metadata = metadata_of(written)
         live = self._store.find(written["kind"], metadata["namespace"], metadata["name"])
@@ -84,7 +86,7 @@ class BackupLedger:
             self._store.put(written)
 
 
-async def _despite_conflicts(write: Callable[[], Awaitable[None]]) -> None:
+async def _retry_on_conflict(write: Callable[[], Awaitable[None]]) -> None:
     for _ in range(TRIES_MAX - 1):
         with suppress(Conflict):
             return await write()

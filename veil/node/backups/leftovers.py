@@ -32,7 +32,7 @@ class BackupLeftovers:
         delete: Callable[[Obj], Awaitable[bool]],
         held: Callable[[], Iterable[ClaimAddress]],
     ) -> None:
-        self._held = held
+        self._held_claims = held
         self._store = store
         self._clock = clock
         self._acts = acts
@@ -41,23 +41,27 @@ class BackupLeftovers:
         self._since_s: dict[str, float] = {}
 
     async def sync(self) -> None:
-        """Looks once. The backups themselves stay in their repository. Raises what the writer raises."""
+        """Cleans up what has been left over for LEFT_S. Backups stay in their repository. Raises what the writer raises."""
         now_s = self._clock.monotonic_s()
-        left = {one["metadata"]["uid"]: one for one in self._left() if self._acts(one["metadata"]["namespace"])}
-        self._since_s = {uid: self._since_s.get(uid, now_s) for uid in left}
-        for one in [one for uid, one in left.items() if now_s - self._since_s[uid] >= LEFT_S]:
-            if one["kind"] == RECORD:
-                await self._delete(one)
+        leftovers = {obj["metadata"]["uid"]: obj for obj in self._find_leftovers() if self._acts(obj["metadata"]["namespace"])}
+        self._since_s = {uid: self._since_s.get(uid, now_s) for uid in leftovers}
+        for obj in [obj for uid, obj in leftovers.items() if now_s - self._since_s[uid] >= LEFT_S]:
+            if obj["kind"] == RECORD:
+                await self._delete(obj)
             else:
-                await self._apply(Admitted.of({**one, "status": {**one["status"], RESTORING: []}}), one)
+                await self._apply(Admitted.of({**obj, "status": {**obj["status"], RESTORING: []}}), obj)
 
-    def _left(self) -> Iterator[Obj]:
+    def _find_leftovers(self) -> Iterator[Obj]:
         claims = self._store.list(CLAIM)
-        uids = {one["metadata"].get("uid") for one in (*claims, *self._store.list("Workload"))}
-        for directory in (*map(address_of, claims), *self._held()):
+        uids = {obj["metadata"].get("uid") for obj in (*claims, *self._store.list("Workload"))}
+        for directory in (*map(address_of, claims), *self._held_claims()):
             uids.add(str(UUID(bytes=directory.uid)))
             uids |= {record.uid for record, _ in template_records(self._store, directory.namespace, directory.claim)}
-        records = filter(is_record, self._store.list(RECORD))
-        yield from (one for one in records if (said := rules_in(one) or state_in(one)) is not None and said.uid not in uids)
+        for obj in filter(is_record, self._store.list(RECORD)):
+            content = rules_in(obj) or state_in(obj)
+            if content is not None and content.uid not in uids:
+                yield obj
         busy = {claim.namespace for claim in backed_claims(self._store) if state_of(claim, self._store).is_restoring}
-        yield from (one for one in claims if restoring_of(one) and one["spec"] and one["metadata"]["namespace"] not in busy)
+        for obj in claims:
+            if restoring_of(obj) and obj["spec"] and obj["metadata"]["namespace"] not in busy:
+                yield obj

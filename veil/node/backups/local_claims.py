@@ -35,7 +35,7 @@ AGREE_WAIT_S = 60.0
 STOP_WAIT_S = 600.0
 """How long a restore waits for the programs that use the claim to end."""
 
-LOOK_S = 0.2
+POLL_S = 0.2
 HOOK_OUTPUT_BYTES = 400
 """How much of a failed hook's last output the claim's status shows."""
 
@@ -66,7 +66,7 @@ class LocalClaims:
         self._made = MadeClaims(root)
         self._projection = projection
         self._sessions = sessions
-        self._here = here
+        self._own_place = here
         self._phase = phase
         self._ending = ending
         self._desired = desired
@@ -91,14 +91,17 @@ class LocalClaims:
         """
         stored = self._envelope("PersistentVolumeClaim", claim.namespace, claim.claim)
         owner = self._envelope("Workload", claim.namespace, claim.owner) if claim.volume else None
-        says = [(stored.steering, 0)] if stored is not None and address_in(stored) == claim else []
-        says += [(owner.steering, claim.replica)] if owner is not None and owner.uid == claim.uid else []
-        is_held = any(replica in steering.restoring for steering, replica in says)
-        return bool(says) and same_place(says[0][0].place(says[0][1]), self._here) and is_held is held
+        sources = [(stored.steering, 0)] if stored is not None and address_in(stored) == claim else []
+        sources += [(owner.steering, claim.replica)] if owner is not None and owner.uid == claim.uid else []
+        if not sources:
+            return False
+        is_held = any(replica in steering.restoring for steering, replica in sources)
+        steering, replica = sources[0]
+        return same_place(steering.place(replica), self._own_place) and is_held is held
 
     async def to_list(self, claim: ClaimAddress, repository: ClaimRepository, sender: PeerId) -> ListableClaim:
         """Returns the claim if this node has accepted it, or is itself the home node that asks. Raises Forbidden."""
-        if place_of(sender) != self._here:
+        if place_of(sender) != self._own_place:
             await self._require_accepted(claim, within_s=0)
         return ListableClaim(proof=CHECKED, repository=repository)
 
@@ -106,9 +109,9 @@ class LocalClaims:
         """Returns the claim once this node has accepted it and it :meth:`is_here`. Raises Forbidden, Conflict, NotFound."""
         if held:  # a backup needs the directory, which only an accepted claim has
             await self._require_accepted(claim, AGREE_WAIT_S)
-        if not await _comes_true(lambda: self.is_here(claim, held=held), AGREE_WAIT_S):
+        if not await _wait_until(lambda: self.is_here(claim, held=held), AGREE_WAIT_S):
             raise Conflict(_NOT_HERE)
-        if any("dataset" in volume for one in self.users(claim) for volume in one.spec.get("volumes") or ()):
+        if any("dataset" in volume for instance in self.users(claim) for volume in instance.spec.get("volumes") or ()):
             raise Forbidden("a program with a dataset uses the claim, so its data neither leaves the node nor is replaced")
         await asyncio.to_thread(self._made.require_disk)
         directory = self.directory(claim)
@@ -141,16 +144,16 @@ class LocalClaims:
         """
 
         def has_replica() -> bool:
-            mine = [one for one in self._desired().values() if one.namespace == claim.namespace]
-            return any("claim" in volume for one in mine for volume in one.spec.get("volumes") or ())
+            instances = [instance for instance in self._desired().values() if instance.namespace == claim.namespace]
+            return any("claim" in volume for instance in instances for volume in instance.spec.get("volumes") or ())
 
-        if not await asyncio.to_thread(self.directory(claim).is_dir) and not await _comes_true(has_replica, within_s):
+        if not await asyncio.to_thread(self.directory(claim).is_dir) and not await _wait_until(has_replica, within_s):
             raise Forbidden("it has not accepted a workload with data of this namespace", hint="start one that uses the claim")
 
     async def while_here(self, claim: ClaimAddress, work: asyncio.Future[Any], *, held: bool) -> None:
         """Waits for ``work``, and stops it if the chain moves on: stale data must not be backed up. Raises Conflict."""
         try:
-            while not (await asyncio.wait([work], timeout=LOOK_S))[0]:
+            while not (await asyncio.wait([work], timeout=POLL_S))[0]:
                 if not self.is_here(claim, held=held):
                     raise Conflict(_NOT_HERE)
         finally:
@@ -159,75 +162,75 @@ class LocalClaims:
 
     def users(self, claim: ClaimAddress) -> list[DesiredInstance]:
         """Returns the Instances here that have the claim and have not ended for good."""
-        mine = [one for _, one in sorted(self._desired().items()) if _volumes_of(one, claim)]
-        return [one for one in mine if self._phase(one.key) not in ("Succeeded", "Failed")]
+        instances = [instance for _, instance in sorted(self._desired().items()) if _volumes_of(instance, claim)]
+        return [instance for instance in instances if self._phase(instance.key) not in ("Succeeded", "Failed")]
 
     async def stop_users(self, claim: ClaimAddress) -> None:
-        """Removes the containers that have the claim; they start anew once it is released. Raises DeadlineExceeded."""
+        """Removes the containers that have the claim; they start again once it is released. Raises DeadlineExceeded."""
         namespace = namespace_of(claim.owner_id)
 
         def are_held() -> bool:
             is_ending = any(key.namespace_id == namespace for key in self._ending())
-            return not is_ending and not any(one.has_claims or one.keeps_claims for one in self.users(claim))
+            return not is_ending and not any(instance.has_claims or instance.keeps_claims for instance in self.users(claim))
 
         try:
             async with asyncio.timeout(STOP_WAIT_S):
-                if not await _comes_true(are_held, STOP_WAIT_S):
+                if not await _wait_until(are_held, STOP_WAIT_S):
                     raise TimeoutError
-                await asyncio.gather(*(self._sessions.restart(one.key).wait() for one in self.users(claim)))
+                await asyncio.gather(*(self._sessions.restart(instance.key).wait() for instance in self.users(claim)))
         except TimeoutError:
             raise DeadlineExceeded(f"the claim's programs did not end within STOP_WAIT_S={STOP_WAIT_S:g} seconds") from None
 
     async def run_hook(self, order: BackupOrder) -> None:
         """Runs the order's hook in a container that has the claim. Raises NotFound, ContainerFailed, DeadlineExceeded."""
-        key, container = self._hook_place(order)
+        key, container = self._hook_container(order)
         try:
             session = await self._sessions.open_exec(key, container, order.hook, tty=False)
         except VeilError as error:
             raise ContainerFailed(f"the hook did not start in container {container}: {error.message}") from error
         try:
             async with asyncio.timeout(order.hook_timeout_s):
-                code, said = await _outcome(session)
+                code, stderr = await _outcome(session)
         except TimeoutError:
             raise DeadlineExceeded(f"the hook did not end within {order.hook_timeout_s} s, so no backup was made") from None
         finally:
             await session.close()
         if code:
-            raise ContainerFailed(f"the hook ended with {code}, so no backup was made{f': {said}' if said else ''}")
+            raise ContainerFailed(f"the hook ended with {code}, so no backup was made{f': {stderr}' if stderr else ''}")
 
-    def _hook_place(self, order: BackupOrder) -> tuple[ReplicaKey, str]:
-        for one in self.users(order.claim):
-            volumes = _volumes_of(one, order.claim)
-            for container in lasting(one.spec) if self._phase(one.key) == "Running" else ():
+    def _hook_container(self, order: BackupOrder) -> tuple[ReplicaKey, str]:
+        for instance in self.users(order.claim):
+            volumes = _volumes_of(instance, order.claim)
+            for container in lasting(instance.spec) if self._phase(instance.key) == "Running" else ():
                 mounts = any(mount["name"] in volumes for mount in container.get("volumeMounts") or ())
                 if container["name"] == order.hook_container or (mounts and not order.hook_container):
-                    return one.key, str(container["name"])
+                    return instance.key, str(container["name"])
         named = f" {order.hook_container}" if order.hook_container else ""
         raise NotFound(f"no container{named} runs with this claim, so the hook cannot run and no backup was made")
 
 
 async def _outcome(session: ExecSession) -> tuple[int, str]:
     """Returns the exit code, and the end of the standard error. The standard output may be the data itself."""
-    said = b""
+    stderr = b""
     await session.end_input()
     while (piece := await session.read()) is not None:
-        said = (said + piece[1])[-HOOK_OUTPUT_BYTES:] if piece[0] == 2 else said
-    return await session.wait(), " ".join(said.decode(errors="replace").split())
+        stderr = (stderr + piece[1])[-HOOK_OUTPUT_BYTES:] if piece[0] == 2 else stderr
+    return await session.wait(), " ".join(stderr.decode(errors="replace").split())
 
 
-async def _comes_true(check: Callable[[], bool], within_s: float) -> bool:
-    for _ in range(int(within_s / LOOK_S)):
+async def _wait_until(check: Callable[[], bool], within_s: float) -> bool:
+    for _ in range(int(within_s / POLL_S)):
         if check():
             return True
-        await asyncio.sleep(LOOK_S)
+        await asyncio.sleep(POLL_S)
     return check()
 
 
 def _volumes_of(instance: DesiredInstance, claim: ClaimAddress) -> set[str]:
     """Returns the names under which the Instance has the claim."""
 
-    def is_it(volume: Mapping[str, Any]) -> bool:
+    def mounts_claim(volume: Mapping[str, Any]) -> bool:
         name = volume["claim"].get("name") or claim_name(volume["name"], instance.workload, instance.key.replica)
         return (instance.namespace, name) == (claim.namespace, claim.claim)
 
-    return {volume["name"] for volume in instance.spec.get("volumes") or () if "claim" in volume and is_it(volume)}
+    return {volume["name"] for volume in instance.spec.get("volumes") or () if "claim" in volume and mounts_claim(volume)}

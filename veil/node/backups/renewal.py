@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable
 from veil.manifest.backups import backup_rules
 from veil.manifest.claims import is_terminating
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
-from veil.node.records.batch import look_at
+from veil.node.records.batch import reconcile_each
 from veil.objects.canonical import Admitted
 from veil.store.backup_records import as_record, rules_name, rules_to_renew
 from veil.store.objects import ObjectStore
@@ -15,11 +15,11 @@ RENEWAL_S = 15.0
 
 
 async def renew_rules(store: ObjectStore, clock: Clock, apply: Callable[[Admitted, Obj | None], Awaitable[Obj]]) -> None:
-    """Looks once. ``apply`` is the writer's, which refuses a record that the chain has and the store does not show yet."""
+    """Writes the missing records. ``apply`` is the writer's, which refuses a record that the chain has already."""
 
     async def renew(owner: Obj) -> None:
         if (rules := rules_to_renew(owner, store, clock.now_s())) is not None:
             await apply(Admitted.of(as_record(owner["metadata"]["namespace"], rules_name(rules.kind, rules.name), rules)), None)
 
-    owners = [one for kind in (CLAIM, "Workload") for one in store.list(kind) if backup_rules(one) and not is_terminating(one)]
-    await look_at(owners, renew, for_what="the rule for its backups")
+    owners = [obj for kind in (CLAIM, "Workload") for obj in store.list(kind) if backup_rules(obj) and not is_terminating(obj)]
+    await reconcile_each(owners, renew, for_what="the rule for its backups")

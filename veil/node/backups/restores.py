@@ -20,9 +20,9 @@ from veil.errors import Conflict, DeadlineExceeded, MeshUnavailable, NotFound, R
 from veil.manifest.claims import as_own, claims_of, is_terminating, place_of_claim
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.steering import goes_by_claims
-from veil.node.backups.choice import ClaimBackups, bound_together, copy_to_restore
+from veil.node.backups.choice import ClaimBackups, claims_sharing_node, copy_to_restore
 from veil.node.backups.errands import Errands
-from veil.node.backups.ledger import BackupLedger, sentence
+from veil.node.backups.ledger import BackupLedger, error_text
 from veil.objects.claims.of_replicas import lacking_claims
 from veil.objects.claims.uses import instances_using, running_place
 from veil.store.backup_records import BackedClaim, BackupState, RestoreOrder, backed_claim, backed_claims, state_of
@@ -36,7 +36,7 @@ log = logging.getLogger(__name__)
 NODE_WAIT_S = 900.0
 """How long a restore waits for a node to accept the claim's workload."""
 
-LOOK_S = 0.5
+POLL_S = 0.5
 
 
 class Restores:
@@ -62,9 +62,9 @@ class Restores:
                 hint="`--yes` moves the claim and those that share a pod with it, and leaves behind what is in no backup",
             )
         others = self._companions(claim) if moves and claim.place else []
-        bare = self._bare(claim) if moves and claim.place else []
-        for one in (claim, *others):
-            _require_idle(one, state_of(one, self._store))
+        without_backups = self._siblings_without_backups(claim) if moves and claim.place else []
+        for affected in (claim, *others):
+            _require_idle(affected, state_of(affected, self._store))
         copies = {claim.name: copy_to_restore(await copies_of(claim), at, confirmed=confirmed)}
         for other in others:
             is_id = bool(at) and copies[claim.name].id.startswith(at)
@@ -73,28 +73,28 @@ class Restores:
             except RestoreNeedsConfirmation as error:
                 hint = f"{other.name} moves with {claim.name}: `--at TIME` takes older backups of both; `--yes` restores these"
                 raise RestoreNeedsConfirmation(error.message, hint=hint) from None
-        for one in (claim, *others):
-            self._errands.order(one, "restore")
-            _require_idle(one, state_of(one, self._store))
-        new = RestoreOrder(
+        for affected in (claim, *others):
+            self._errands.order(affected, "restore")
+            _require_idle(affected, state_of(affected, self._store))
+        restore_order = RestoreOrder(
             id=self._random.bytes(16).hex(),
             copies=copies,
             since_s=int(self._clock.now_s()),
             place=claim.place,
             moves=moves,
-            notes=tuple(f"missing: {one.name} has no backups, and starts empty" for one in bare),
+            notes=tuple(f"missing: {affected.name} has no backups, and starts empty" for affected in without_backups),
         )
 
-        def ordered(state: BackupState) -> BackupState:
+        def add_order(state: BackupState) -> BackupState:
             _require_idle(claim, state)
-            return replace(state, restore=new)
+            return replace(state, restore=restore_order)
 
-        await self._ledger.change(claim, ordered)
+        await self._ledger.change(claim, add_order)
 
     async def cancel(self, claim: BackedClaim) -> None:
         """Marks the claim's order as unwanted. Raises Conflict if it is known to be too late, and what the ledger raises."""
 
-        def unwanted(state: BackupState) -> BackupState:
+        def mark_unwanted(state: BackupState) -> BackupState:
             assert state.restore is not None
             is_open = state.restore.id == order.id and state.restore.phase == "Restoring"
             return replace(state, restore=replace(state.restore, unwanted=True)) if is_open else state
@@ -105,50 +105,52 @@ class Restores:
                 f"{self._errands.name_at(claim.place)} runs a release before 0.8.0, which cannot stop a restore, so it goes on",
                 hint="that node keeps the data of before for seven days",
             )
-        await self._ledger.change(claim, unwanted)
+        await self._ledger.change(claim, mark_unwanted)
 
     def _open_order(self, claim: BackedClaim) -> RestoreOrder:
         """Raises Conflict unless the claim has an order of its own that has no result yet."""
-        order, shows = state_of(claim, self._store).restore, f"`veil get pvc {claim.name} -o yaml` shows the last restore"
+        order, hint = state_of(claim, self._store).restore, f"`veil get pvc {claim.name} -o yaml` shows the last restore"
         if order is not None and order.phase == "Restoring":
             return order
         for other in backed_claims(self._store, claim.namespace):
-            theirs = state_of(other, self._store).restore
-            if theirs is not None and theirs.phase == "Restoring" and claim.name in theirs.copies:
+            other_order = state_of(other, self._store).restore
+            if other_order is not None and other_order.phase == "Restoring" and claim.name in other_order.copies:
                 raise Conflict(
                     f"{claim.name} is restored with {other.name}", hint=f"run `veil restore pvc/{other.name} --cancel`"
                 )
         if order is not None and order.phase == "Restored":
-            raise Conflict(f"it is too late: the last restore of {claim.name} has replaced its data", hint=shows)
-        raise Conflict(f"{claim.name} is not being restored", hint=shows)
+            raise Conflict(f"it is too late: the last restore of {claim.name} has replaced its data", hint=hint)
+        raise Conflict(f"{claim.name} is not being restored", hint=hint)
 
     def _companions(self, claim: BackedClaim) -> list[BackedClaim]:
         """Returns the other claims that have to leave the lost node with it. Raises Conflict if one of them has no backups."""
-        named = bound_together(claim.name, self._store.list("Workload", claim.namespace))
+        named = claims_sharing_node(claim.name, self._store.list("Workload", claim.namespace))
         places = {name: place_of_claim(self._store.find(CLAIM, claim.namespace, name) or {}) for name in named}
         names = {name for name, place in places.items() if same_place(place, claim.place)}
-        known = {claim.name, *(one.name for one in self._bare(claim))}
-        found = {name: backed_claim(self._store, claim.namespace, name) for name in sorted(names - known)}
-        if bare := [name for name, one in found.items() if one is None]:
+        handled = {claim.name, *(companion.name for companion in self._siblings_without_backups(claim))}
+        companions = {name: backed_claim(self._store, claim.namespace, name) for name in sorted(names - handled)}
+        if unsaved := [name for name, companion in companions.items() if companion is None]:
             raise Conflict(
-                f"{claim.name} has to share a node with the claim {bare[0]}, which has no backups, so nothing was changed",
-                hint=f"to go on with an empty one, run `veil delete pvc/{bare[0]}`, apply it again, and `veil discard` it",
+                f"{claim.name} has to share a node with the claim {unsaved[0]}, which has no backups, so nothing was changed",
+                hint=f"to go on with an empty one, run `veil delete pvc/{unsaved[0]}`, apply it again, and `veil discard` it",
             )
-        return [one for one in found.values() if one]
+        return [companion for companion in companions.values() if companion]
 
-    def _bare(self, claim: BackedClaim) -> list[BackedClaim]:
+    def _siblings_without_backups(self, claim: BackedClaim) -> list[BackedClaim]:
         """Returns the other claims of its StatefulSet's replica that have no backups. They move with it, without their data."""
-        there = [one for one in self._siblings(claim) if same_place(one.place, claim.place)]
-        return [one for one in there if not backed_claim(self._store, claim.namespace, one.name)]
+        on_same_node = [sibling for sibling in self._siblings(claim) if same_place(sibling.place, claim.place)]
+        return [sibling for sibling in on_same_node if not backed_claim(self._store, claim.namespace, sibling.name)]
 
     def _siblings(self, claim: BackedClaim) -> list[BackedClaim]:
         """Returns the other claims of its StatefulSet's replica, whatever their rules."""
-        owners = ((one, as_own(one, claim.name)) for one in self._store.list("Workload", claim.namespace))
-        names = [name for workload, own in owners if own is not None for name in claims_of(workload, own.replica)]
+        names: list[str] = []
+        for workload in self._store.list("Workload", claim.namespace):
+            if (own := as_own(workload, claim.name)) is not None:
+                names += claims_of(workload, own.replica)
         stored = (self._store.find(CLAIM, claim.namespace, name) for name in names if name != claim.name)
-        return [dataclasses.replace(claim, stored=one) for one in stored if one is not None]
+        return [dataclasses.replace(claim, stored=obj) for obj in stored if obj is not None]
 
-    async def carry_out(self, claim: BackedClaim, tell: Callable[[str], None]) -> None:
+    async def carry_out(self, claim: BackedClaim, report_step: Callable[[str], None]) -> None:
         """Goes on with the claim's order until it is released. Raises what keeps a record from the chain."""
         order = state_of(claim, self._store).restore
         if order is None or order.released or self._awaits_claims(claim):
@@ -156,81 +158,86 @@ class Restores:
         self._ledger.require_order(claim, order)
         if order.phase == "Restoring":
             try:
-                ended = await self._restore(claim, order, tell)
+                ended = await self._restore(claim, order, report_step)
             except VeilError as error:
                 log.warning("%s/%s was not restored: %s", claim.namespace, claim.name, error.message)
-                ended = replace(order, phase="Failed", message=sentence(error))
+                ended = replace(order, phase="Failed", message=error_text(error))
             await self._record(claim, order, ended)
             order = ended
-        tell("letting programs start")
-        back = order.place if order.phase == "Failed" and order.moves else None
-        for one in self._claims(claim, order):
-            await self._ledger.steer(one, check=partial(self._ledger.require_order, claim, order), held=False, place=back)
+        report_step("letting programs start")
+        old_place = order.place if order.phase == "Failed" and order.moves else None
+        for affected in self._claims_of_order(claim, order):
+            await self._ledger.steer(
+                affected, check=partial(self._ledger.require_order, claim, order), held=False, place=old_place
+            )
         await self._record(claim, order, replace(order, released=True))
 
     def _awaits_claims(self, claim: BackedClaim) -> bool:
         """True while a StatefulSet that a release before 0.8.0 stored gets its claims: the order may name one that it lacks."""
-        owners = (one for one in self._store.list("Workload", claim.namespace) if as_own(one, claim.name))
-        return any(not goes_by_claims(one) and lacking_claims(one, self._store) for one in owners)
+        owners = (workload for workload in self._store.list("Workload", claim.namespace) if as_own(workload, claim.name))
+        return any(not goes_by_claims(workload) and lacking_claims(workload, self._store) for workload in owners)
 
     async def _record(self, claim: BackedClaim, before: RestoreOrder, after: RestoreOrder) -> None:
-        def advanced(state: BackupState) -> BackupState:
+        def advance(state: BackupState) -> BackupState:
             self._ledger.require_order(claim, before)
             return replace(state, restore=after)
 
-        await self._ledger.change(claim, advanced)
+        await self._ledger.change(claim, advance)
 
     def _is_unwanted(self, claim: BackedClaim) -> bool:
         order = state_of(claim, self._store).restore
         return order is not None and order.unwanted
 
-    def _claims(self, claim: BackedClaim, order: RestoreOrder) -> list[BackedClaim]:
+    def _claims_of_order(self, claim: BackedClaim, order: RestoreOrder) -> list[BackedClaim]:
         """Returns the claims that get a backup, and those of the replica that move along or are held along.
 
         A home node before 0.8.0 holds a whole replica, and so all claims that it gets afterwards.
         """
 
-        def goes_along(one: BackedClaim) -> bool:
-            is_on_lost_node = order.moves and bool(order.place) and same_place(one.place, order.place)
-            return (is_on_lost_node or one.is_held) and not state_of(one, self._store).is_restoring
+        def goes_along(sibling: BackedClaim) -> bool:
+            is_on_lost_node = order.moves and bool(order.place) and same_place(sibling.place, order.place)
+            return (is_on_lost_node or sibling.is_held) and not state_of(sibling, self._store).is_restoring
 
-        backed = [one for name in order.copies if (one := backed_claim(self._store, claim.namespace, name))]
-        return backed + [one for one in self._siblings(claim) if one.name not in order.copies and goes_along(one)]
+        named = (backed_claim(self._store, claim.namespace, name) for name in order.copies)
+        backed = list(filter(None, named))
+        return backed + [sibling for sibling in self._siblings(claim) if sibling.name not in order.copies and goes_along(sibling)]
 
-    async def _restore(self, claim: BackedClaim, order: RestoreOrder, tell: Callable[[str], None]) -> RestoreOrder:
-        tell("keeping programs from starting")
-        for one in self._claims(claim, order):
-            await self._ledger.steer(one, check=partial(self._ledger.require_order, claim, order), held=True)
-        place, notes = await self._place(claim, order, tell), list(order.notes)
+    async def _restore(self, claim: BackedClaim, order: RestoreOrder, report_step: Callable[[str], None]) -> RestoreOrder:
+        report_step("keeping programs from starting")
+        for affected in self._claims_of_order(claim, order):
+            await self._ledger.steer(affected, check=partial(self._ledger.require_order, claim, order), held=True)
+        place, notes = await self._wait_for_node(claim, order, report_step), list(order.notes)
         cancelled = replace(order, phase="Failed", cancelled=True, message="it was cancelled, and the data is as it was")
         if place is None:
             return cancelled
-        for one in (one for one in self._claims(claim, order) if one.name in order.copies):
-            job = sha256(f"{order.id}/{one.name}".encode())[:16]
-            errand = self._errands.order(one, "restore", copy=order.copies[one.name].id, id=job)
-            if (said := await self._errands.run(place, errand, tell, partial(self._is_unwanted, claim))).is_stopped:
+        for affected in (affected for affected in self._claims_of_order(claim, order) if affected.name in order.copies):
+            job = sha256(f"{order.id}/{affected.name}".encode())[:16]
+            errand = self._errands.order(affected, "restore", copy=order.copies[affected.name].id, id=job)
+            if (answer := await self._errands.run(place, errand, report_step, partial(self._is_unwanted, claim))).is_stopped:
                 return cancelled
-            notes += said.notes
+            notes += answer.notes
         return replace(order, phase="Restored", message=f"its data is on {self._errands.name_at(place)}", notes=tuple(notes))
 
-    async def _place(self, claim: BackedClaim, order: RestoreOrder, tell: Callable[[str], None]) -> str | None:
+    async def _wait_for_node(self, claim: BackedClaim, order: RestoreOrder, report_step: Callable[[str], None]) -> str | None:
         """Waits until all claims of the order are on one node that is alive, and returns its place; None if it is cancelled."""
         until_s = self._clock.monotonic_s() + NODE_WAIT_S
         while self._clock.monotonic_s() < until_s:
-            claims = self._claims(claim, order)
-            if order.copies.keys() - {one.name for one in claims}:
+            claims = self._claims_of_order(claim, order)
+            if order.copies.keys() - {affected.name for affected in claims}:
                 raise NotFound("a claim, or its annotation, was deleted during the restore")
-            if all(same_place(one.place, claims[0].place) and self._errands.has_node(one) for one in claims):
+            if all(same_place(affected.place, claims[0].place) and self._errands.has_node(affected) for affected in claims):
                 return claims[0].place
-            for one in [one for one in claims if one.place and not self._errands.has_node(one)]:
-                if not (order.moves and same_place(one.place, order.place)):
-                    raise MeshUnavailable(f"{self._errands.name_at(one.place)} went down", hint="run `veil restore` again")
-                if not self._runs_there(one):
-                    await self._ledger.steer(one, check=partial(self._ledger.require_order, claim, order), held=True, place="")
+            for affected in [affected for affected in claims if affected.place and not self._errands.has_node(affected)]:
+                if not (order.moves and same_place(affected.place, order.place)):
+                    raise MeshUnavailable(f"{self._errands.name_at(affected.place)} went down", hint="run `veil restore` again")
+                if not self._runs_there(affected):
+                    await self._ledger.steer(
+                        affected, check=partial(self._ledger.require_order, claim, order), held=True, place=""
+                    )
             if self._is_unwanted(claim):
                 return None
-            tell("waiting for a node to accept a workload that uses the claim")
-            await asyncio.sleep(LOOK_S)
+            report_step("waiting for a node to accept a workload that uses the claim")
+            await asyncio.sleep(POLL_S)
         raise DeadlineExceeded(
             f"no node accepted a workload that uses the claim within NODE_WAIT_S={NODE_WAIT_S:g} seconds",
             hint="apply one, or ask `veil why` about it",
@@ -238,7 +245,7 @@ class Restores:
 
     def _runs_there(self, claim: BackedClaim) -> bool:
         """True until the lease on the lost node has ended: the claim would get that node as its place again."""
-        return any(same_place(claim.place, running_place(one)) for one in instances_using(claim.stored, self._store))
+        return any(same_place(claim.place, running_place(instance)) for instance in instances_using(claim.stored, self._store))
 
 
 def _require_idle(claim: BackedClaim, state: BackupState) -> None:

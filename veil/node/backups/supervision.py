@@ -13,7 +13,7 @@ from veil.manifest.backups import EVERY
 from veil.manifest.schemas import API_VERSION
 from veil.node.backups.choice import RETRY_S, ClaimBackups, is_due
 from veil.node.backups.errands import Errands
-from veil.node.backups.ledger import BackupLedger, sentence
+from veil.node.backups.ledger import BackupLedger, error_text
 from veil.node.backups.restores import Restores
 from veil.objects.claims.views import held_condition
 from veil.store.backup_records import BackedClaim, BackupState, backed_claim, backed_claims, backup_status, state_of
@@ -36,7 +36,7 @@ _Key = tuple[str, str]
 
 
 @dataclass(slots=True)
-class _Followed:
+class _FollowedJob:
     """Is a job that this node follows, or has followed last for a claim."""
 
     claim: BackedClaim
@@ -45,18 +45,18 @@ class _Followed:
     error: str = ""
     notes: tuple[str, ...] = ()
 
-    def tell(self, step: str) -> None:
+    def report_step(self, step: str) -> None:
         self.step = step
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class BackupStanding:
+class BackupContext:
     """Holds what the supervision asks about this node and its cluster."""
 
     acts: Callable[[str], bool]
     """True if this node is in charge of a namespace."""
     place: str
-    """What the chain would say of data on this node."""
+    """This node's place, as the chain names it for data."""
     least_version: Callable[[], Release]
     tidy: Callable[[], Awaitable[None]]
     """Removes what deleted claims and rules have left on the chain."""
@@ -69,29 +69,29 @@ class BackupSupervision:
         self,
         store: ObjectStore,
         clock: Clock,
-        standing: BackupStanding,
+        context: BackupContext,
         errands: Errands,
         ledger: BackupLedger,
         restores: Restores,
     ) -> None:
         self._store = store
         self._clock = clock
-        self._standing = standing
+        self._context = context
         self._errands = errands
         self._ledger = ledger
         self._restores = restores
-        self._copying: dict[_Key, _Followed] = {}
-        self._restoring: dict[_Key, _Followed] = {}
+        self._copying: dict[_Key, _FollowedJob] = {}
+        self._restoring: dict[_Key, _FollowedJob] = {}
         self._not_before_s: dict[_Key, float] = {}
 
     async def sync(self) -> None:
-        """Looks once at the claims of the namespaces that this node is in charge of."""
+        """Starts the due backups and the ordered restores of the namespaces that this node is in charge of."""
         for claim in backed_claims(self._store):
-            if self._standing.acts(claim.namespace):
-                self._look(claim)
+            if self._context.acts(claim.namespace):
+                self._start_due_job(claim)
             elif job := self._restoring.pop(_key(claim), None):
                 job.task.cancel()
-        await self._standing.tidy()
+        await self._context.tidy()
 
     async def close(self) -> None:
         """Stops following. The acting home node goes on with a restore."""
@@ -100,32 +100,32 @@ class BackupSupervision:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
 
-    def _look(self, claim: BackedClaim) -> None:
+    def _start_due_job(self, claim: BackedClaim) -> None:
         key, state = _key(claim), state_of(claim, self._store)
         if state.is_restoring:
-            if not _runs(self._restoring.get(key)):
-                self._restoring[key] = _follow(claim, lambda job: self._restores.carry_out(claim, job.tell))
+            if not _is_running(self._restoring.get(key)):
+                self._restoring[key] = _follow(claim, lambda job: self._restores.carry_out(claim, job.report_step))
         elif is_due(claim, state, self._clock.now_s()) and self._may_begin(claim):
             self._copying[key] = _follow(claim, lambda job: self._copy(claim, job))
 
     def _may_begin(self, claim: BackedClaim) -> bool:
-        if self._clock.monotonic_s() < self._not_before_s.get(_key(claim), 0.0) or _runs(self._copying.get(_key(claim))):
+        if self._clock.monotonic_s() < self._not_before_s.get(_key(claim), 0.0) or _is_running(self._copying.get(_key(claim))):
             return False
-        running = (job.claim for job in self._copying.values() if _runs(job))
-        return sum((one.namespace, one.place) == (claim.namespace, claim.place) for one in running) < COPIES_AT_ONCE
+        running = (job.claim for job in self._copying.values() if _is_running(job))
+        return sum((other.namespace, other.place) == (claim.namespace, claim.place) for other in running) < COPIES_AT_ONCE
 
-    async def _copy(self, claim: BackedClaim, job: _Followed) -> None:
+    async def _copy(self, claim: BackedClaim, job: _FollowedJob) -> None:
         began_s = int(self._clock.now_s())
         try:
-            said = await self._errands.run(claim.place, self._errands.order(claim, "copy"), job.tell)
+            answer = await self._errands.run(claim.place, self._errands.order(claim, "copy"), job.report_step)
         except VeilError as error:
             self._not_before_s[_key(claim)] = self._clock.monotonic_s() + RETRY_S
-            why = sentence(error)
-            await self._ledger.change(claim, lambda state: _failed(state, why, began_s))
+            why = error_text(error)
+            await self._ledger.change(claim, lambda state: _with_failure(state, why, began_s))
             raise
         self._not_before_s[_key(claim)] = self._clock.monotonic_s() + RETRY_S  # also if the record cannot be written
-        job.notes = said.notes
-        await self._ledger.change(claim, lambda state: _copied(state, said, began_s))
+        job.notes = answer.notes
+        await self._ledger.change(claim, lambda state: _with_success(state, answer, began_s))
 
     # the API
 
@@ -144,30 +144,30 @@ class BackupSupervision:
         report_of_job = job and {"done": job.task.done(), "step": job.step, "error": job.error, "notes": [*job.notes]}
         return report | {
             "status": backup_status(claim, state),
-            "items": _shown(ClaimBackups(name=name, copies=state.copies, earlier=state.earlier)),
+            "items": _format_backups(ClaimBackups(name=name, copies=state.copies, earlier=state.earlier)),
             "notes": [],
             "copying": report_of_job,
             "restoreStep": restoring.error or restoring.step if restoring else "",
         }
 
     async def listed(self, namespace: str, name: str) -> Obj:
-        known = await self._copies(self._claim(namespace, name))
-        return self.report(namespace, name) | {"items": _shown(known), "notes": [known.note] if known.note else []}
+        backups = await self._list_backups(self._claim(namespace, name))
+        return self.report(namespace, name) | {"items": _format_backups(backups), "notes": [backups.note] if backups.note else []}
 
-    async def _copies(self, claim: BackedClaim) -> ClaimBackups:
+    async def _list_backups(self, claim: BackedClaim) -> ClaimBackups:
         """Asks the repository, through the claim's node or else from here. The record answers where that fails."""
-        place = claim.place if self._errands.has_node(claim) else self._standing.place
-        known = partial(ClaimBackups, name=claim.name, is_waiting=held_condition(claim.stored) is not None)
+        place = claim.place if self._errands.has_node(claim) else self._context.place
+        make_backups = partial(ClaimBackups, name=claim.name, is_waiting=held_condition(claim.stored) is not None)
         try:
-            said = await asyncio.wait_for(self._errands.run(place, self._errands.order(claim, "list")), LIST_WAIT_S)
-            is_empty = not claim.place or (place == claim.place and said.is_empty)
-            return known(copies=said.copies, earlier=said.earlier, has_files=not is_empty)
+            answer = await asyncio.wait_for(self._errands.run(place, self._errands.order(claim, "list")), LIST_WAIT_S)
+            is_empty = not claim.place or (place == claim.place and answer.is_empty)
+            return make_backups(copies=answer.copies, earlier=answer.earlier, has_files=not is_empty)
         except VeilError as error:
-            why = sentence(error)
+            why = error_text(error)
         except TimeoutError:
             why = f"no answer within LIST_WAIT_S={LIST_WAIT_S:g} seconds"
         state, note = state_of(claim, self._store), f"the repository was not read, so these are the recorded backups: {why}"
-        return known(copies=state.copies, earlier=state.earlier, has_files=bool(claim.place), note=note)
+        return make_backups(copies=state.copies, earlier=state.earlier, has_files=bool(claim.place), note=note)
 
     def copy_now(self, namespace: str, name: str) -> Obj:
         claim = self._claim(namespace, name)
@@ -175,13 +175,13 @@ class BackupSupervision:
             raise Conflict(f"{name} has no data yet", hint="it gets a node when a workload that uses it starts")
         if claim.is_held:
             raise Conflict(f"{name} is being restored", hint="wait for that")
-        if _runs(self._copying.get(_key(claim))):
+        if _is_running(self._copying.get(_key(claim))):
             raise Conflict(f"a backup of {name} is being made", hint="it lacks the latest writes: try again when it has ended")
         self._copying[_key(claim)] = _follow(claim, lambda job: self._copy(claim, job))
         return self.report(namespace, name)
 
     async def restore(self, namespace: str, name: str, at: str, *, confirmed: bool = False) -> Obj:
-        if not compatibility.BACKUPS.is_in(self._standing.least_version()):
+        if not compatibility.BACKUPS.is_in(self._context.least_version()):
             since = compatibility.BACKUPS.version
             raise Conflict(
                 f"the cluster allows nodes before {since}, which would start programs during a restore",
@@ -189,14 +189,14 @@ class BackupSupervision:
             )
 
         async def copies_of(claim: BackedClaim) -> ClaimBackups:
-            known = await self._copies(claim)
-            if known.note and not known.copies:
-                raise NotFound(f"no backup of {claim.name} is known, so nothing was changed", hint=known.note)
-            return known
+            backups = await self._list_backups(claim)
+            if backups.note and not backups.copies:
+                raise NotFound(f"no backup of {claim.name} is known, so nothing was changed", hint=backups.note)
+            return backups
 
         await self._restores.order(self._claim(namespace, name), at, copies_of, confirmed=confirmed)
-        if self._standing.acts(namespace):
-            self._look(self._claim(namespace, name))
+        if self._context.acts(namespace):
+            self._start_due_job(self._claim(namespace, name))
         return self.report(namespace, name)
 
     async def cancel_restore(self, namespace: str, name: str) -> Obj:
@@ -204,15 +204,15 @@ class BackupSupervision:
         return self.report(namespace, name)
 
 
-def _follow(claim: BackedClaim, work: Callable[[_Followed], Coroutine[None, None, None]]) -> _Followed:
-    job = _Followed(claim)
+def _follow(claim: BackedClaim, work: Callable[[_FollowedJob], Coroutine[None, None, None]]) -> _FollowedJob:
+    job = _FollowedJob(claim)
 
     async def run() -> None:
         job.error = ""
         try:
             await work(job)
         except VeilError as error:
-            job.error = sentence(error)
+            job.error = error_text(error)
             log.warning("backups of %s/%s: %s", claim.namespace, claim.name, job.error)
         except BaseException:
             job.error = "this node stopped following the job: its log says why"
@@ -222,19 +222,19 @@ def _follow(claim: BackedClaim, work: Callable[[_Followed], Coroutine[None, None
     return job
 
 
-def _copied(state: BackupState, said: BackupAnswer, at_s: int) -> BackupState:
+def _with_success(state: BackupState, answer: BackupAnswer, at_s: int) -> BackupState:
     """A backup that cannot be restored counts as a failure too: no user reads the notes of a scheduled backup."""
-    state = replace(state, copies=said.copies, earlier=said.earlier, copied_s=at_s)
-    obstacle = said.restore_obstacle
-    return _failed(state, obstacle, at_s) if obstacle else replace(state, failing=False)
+    state = replace(state, copies=answer.copies, earlier=answer.earlier, copied_s=at_s)
+    obstacle = answer.restore_obstacle
+    return _with_failure(state, obstacle, at_s) if obstacle else replace(state, failing=False)
 
 
-def _failed(state: BackupState, why: str, at_s: int) -> BackupState:
-    """The same failure again costs no transaction."""
+def _with_failure(state: BackupState, why: str, at_s: int) -> BackupState:
+    """Returns the state after a failure. The same failure again changes nothing, and so costs no transaction."""
     return state if state.failing and state.failure == why else replace(state, failure=why, failed_s=at_s, failing=True)
 
 
-def _runs(job: _Followed | None) -> bool:
+def _is_running(job: _FollowedJob | None) -> bool:
     return job is not None and not job.task.done()
 
 
@@ -242,9 +242,14 @@ def _key(claim: BackedClaim) -> _Key:
     return claim.namespace, claim.name
 
 
-def _shown(known: ClaimBackups) -> list[Obj]:
+def _format_backups(backups: ClaimBackups) -> list[Obj]:
     return [
-        {"id": one.id, "time": rfc3339(one.at_s), "sizeBytes": one.size_bytes, "emptied": known.fuller_than(one) is not None}
-        | ({} if known.earlier is None else {"ofEarlierClaim": one.id in known.earlier})
-        for one in known.copies
+        {
+            "id": backup.id,
+            "time": rfc3339(backup.at_s),
+            "sizeBytes": backup.size_bytes,
+            "emptied": backups.fuller_than(backup) is not None,
+        }
+        | ({} if backups.earlier is None else {"ofEarlierClaim": backup.id in backups.earlier})
+        for backup in backups.copies
     ]

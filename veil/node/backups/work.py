@@ -30,7 +30,7 @@ from veil.wire.peers.backups import (
     ListedCopy,
 )
 
-Tell = Callable[[str], None]
+ReportStep = Callable[[str], None]
 
 
 def access_of(secret: Obj, claim: BackedClaim) -> bytes:
@@ -68,11 +68,11 @@ class ClaimWork:
         self._has_directories = has_directories
         self._slots = NamespaceSlots(settings.at_once, "the job")
         self._slot_max_s = settings.timeout_s + 3 * STOP_WAIT_S
-        """A restore stops programs before and after restic runs. The limits of its steps come first, and say more."""
+        """How long a job may hold a slot. It exceeds the limits of a restore's steps, whose errors are more precise."""
         self._copying: dict[asyncio.Task[MadeBackup], str] = {}
         """The running backups, each with its namespace."""
 
-    async def carry_out(self, sender: PeerId, order: BackupOrder, tell: Tell) -> BackupAnswer:
+    async def carry_out(self, sender: PeerId, order: BackupOrder, report_step: ReportStep) -> BackupAnswer:
         """Returns the result of a job that has succeeded. Raises VeilError, OSError."""
         if not self._has_directories:
             raise Forbidden(
@@ -90,26 +90,28 @@ class ClaimWork:
             listed = _result(order, await self._engine.copies(claim, own=own))
             return msgspec.structs.replace(listed, is_empty=await self._claims.is_empty(order.claim))
         namespace, is_restore = order.claim.namespace, order.action == "restore"
-        checked = partial(self._claims.to_work_on, order.claim, repository, held=is_restore)
-        await checked()
+        check_claim = partial(self._claims.to_work_on, order.claim, repository, held=is_restore)
+        await check_claim()
         if is_restore:
             self._make_way(namespace)
         elif order.hook:
-            tell("running the hook")
+            report_step("running the hook")
             await self._claims.run_hook(order)
         answer = None
         while answer is None:  # once more for each restore that a backup gives way to
-            tell("waiting for its turn")
+            report_step("waiting for its turn")
             async with (
                 self._slots.taken(namespace, at_most_s=self._slot_max_s, urgent=is_restore),
                 self._claims.in_place(order, own=own),
             ):
-                answer = await (self._restore if is_restore else self._copy)(order, await checked(), tell, own=own)
+                answer = await (self._restore if is_restore else self._copy)(order, await check_claim(), report_step, own=own)
         return answer
 
     def _make_way(self, namespace: str) -> None:
         """Stops the namespace's newest backup if its restore would wait: programs wait for a restore, and backups take long."""
-        running = [task for task, of in self._copying.items() if of == namespace and not task.cancelling()]
+        running = [
+            task for task, task_namespace in self._copying.items() if task_namespace == namespace and not task.cancelling()
+        ]
         if running and self._slots.would_wait(namespace):
             running[-1].cancel()
 
@@ -117,10 +119,10 @@ class ClaimWork:
         """True if the restore with that ID has put its backup in place."""
         return was_replaced(self._claims.directory(claim), job)
 
-    async def _copy(self, order: BackupOrder, claim: LocalClaim, tell: Tell, *, own: bool) -> BackupAnswer | None:
+    async def _copy(self, order: BackupOrder, claim: LocalClaim, report_step: ReportStep, *, own: bool) -> BackupAnswer | None:
         """Returns None if the backup has given way to a restore."""
-        tell("copying")
-        progress = partial(_tell_bytes, tell, "copying")
+        report_step("copying")
+        progress = partial(_report_bytes, report_step, "copying")
         copying = asyncio.create_task(
             self._engine.copy(
                 claim,
@@ -139,11 +141,11 @@ class ClaimWork:
         made = copying.result()
         return _result(order, made.kept, [note for note in (made.obstacle, made.warning) if note])
 
-    async def _restore(self, order: BackupOrder, claim: LocalClaim, tell: Tell, *, own: bool) -> BackupAnswer:
-        tell("stopping the programs that use the claim")
+    async def _restore(self, order: BackupOrder, claim: LocalClaim, report_step: ReportStep, *, own: bool) -> BackupAnswer:
+        report_step("stopping the programs that use the claim")
         await self._claims.stop_users(order.claim)
-        tell("fetching the backup")
-        directory, progress = claim.directory, partial(_tell_bytes, tell, "fetching the backup")
+        report_step("fetching the backup")
+        directory, progress = claim.directory, partial(_report_bytes, report_step, "fetching the backup")
         await asyncio.to_thread(note_restore, directory, order.id)
         old = await asyncio.to_thread(place_aside, directory, int(self._clock.now_s() * 1000))
         restoring = asyncio.ensure_future(
@@ -162,17 +164,19 @@ class ClaimWork:
         return _result(order, (), notes)
 
 
-def _tell_bytes(tell: Tell, step: str, done_bytes: int, total_bytes: int) -> None:
+def _report_bytes(report_step: ReportStep, step: str, done_bytes: int, total_bytes: int) -> None:
     """The steps are tenths, so that a log gets few lines."""
     is_whole = done_bytes >= total_bytes
-    tell("checking" if is_whole else f"{step}: {done_bytes * 10 // total_bytes * 10} % of {total_bytes / 2**20:.0f} MiB")
+    report_step("checking" if is_whole else f"{step}: {done_bytes * 10 // total_bytes * 10} % of {total_bytes / 2**20:.0f} MiB")
 
 
 def _result(order: BackupOrder, copies: Sequence[StoredBackup], notes: Sequence[str] = ()) -> BackupAnswer:
     newest = copies[-COPIES_LISTED_MAX:]
     return BackupAnswer(
         done=True,
-        copies=tuple(ListedCopy(id=one.id, at_s=max(0, int(one.time_s)), size_bytes=one.size_bytes) for one in newest),
-        earlier=tuple(one.id for one in newest if one.series not in ("", order.claim.uid.hex())),
-        notes=tuple(one[:TEXT_MAX_CHARS] for one in notes),
+        copies=tuple(
+            ListedCopy(id=backup.id, at_s=max(0, int(backup.time_s)), size_bytes=backup.size_bytes) for backup in newest
+        ),
+        earlier=tuple(backup.id for backup in newest if backup.series not in ("", order.claim.uid.hex())),
+        notes=tuple(note[:TEXT_MAX_CHARS] for note in notes),
     )

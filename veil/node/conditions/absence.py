@@ -31,11 +31,11 @@ class NodeAbsence:
 
     @property
     def has_slept(self) -> bool:
-        """True from the end of a suspension until the next :meth:`look`. The monotonic clock sleeps with the machine."""
+        """True from the end of a suspension until the next :meth:`check`. The monotonic clock sleeps with the machine."""
         return self._clock.now_s() - self._awake_s > ABSENT_AFTER_S and self._has_standby()
 
-    def look(self) -> None:
-        """Has to run every few seconds."""
+    def check(self) -> None:
+        """Notes the start or the end of an absence. Call it every few seconds."""
         now_s, trouble = self._clock.monotonic_s(), self._trouble() if self._has_standby() else ""
         if not trouble:
             self._well_s = now_s

@@ -28,7 +28,7 @@ ANNOUNCEMENTS_SHOWN = 8
 """How many weaker limits a condition names; `veil policy get --dir` names all."""
 
 
-def registered(projection: Projection, peer: PeerId, operator: Address) -> str | ConditionVerdict:
+def check_registration(projection: Projection, peer: PeerId, operator: Address) -> str | ConditionVerdict:
     """Checks that the registry has ``peer`` as a member that ``operator`` operates."""
     row = projection.node(peer)
     if row is None:
@@ -38,14 +38,14 @@ def registered(projection: Projection, peer: PeerId, operator: Address) -> str |
     if not row.proven:
         return "the registry has no valid proof of possession of this peer"
     if row.down_incarnation is not None:
-        said = "other members marked this node down; it comes back by itself once it reaches most of them"
-        return ConditionVerdict(False, "MarkedDown", said)
+        message = "other members marked this node down; it comes back by itself once it reaches most of them"
+        return ConditionVerdict(False, "MarkedDown", message)
     if row.status == "Active" and row.info is None:
-        said = (
+        message = (
             f"{row.operator} has not published this node's info in the registry yet: until then the node has none "
             "of that account's rights"
         )
-        return ConditionVerdict(True, "NotPublished", said)
+        return ConditionVerdict(True, "NotPublished", message)
     if row.status == "Cordoned":
         return ConditionVerdict(True, "Cordoned", "it accepts no new replicas until you run `veil node uncordon`")
     if row.status == "Pending":
@@ -53,14 +53,14 @@ def registered(projection: Projection, peer: PeerId, operator: Address) -> str |
     return "" if row.status == "Active" else f"the registry says {row.status}"
 
 
-def key_holders(projection: Projection, parts: EpochParts | None) -> str:
+def check_key_holders(projection: Projection, parts: EpochParts | None) -> str:
     """Checks that all who hold a share of the active key are still members."""
     holders = [PeerId(peer) for peer in parts.key_epoch.committee] if parts is not None else []
     left = [peer_id_text(peer) for peer in holders if (row := projection.node(peer)) is None or row.status not in MEMBER_STATUSES]
     return f"{len(left)} of {len(holders)} members that hold a share of the key have left: {', '.join(left)}" if left else ""
 
 
-def limits_kept(projection: Projection) -> ConditionVerdict:
+def check_limits_kept(projection: Projection) -> ConditionVerdict:
     """Checks that no weaker limit is about to take effect, and that one would be announced."""
     if waiting := announcements(projection):
         more = f"; and {len(waiting) - ANNOUNCEMENTS_SHOWN} more" * (len(waiting) > ANNOUNCEMENTS_SHOWN)
@@ -70,30 +70,30 @@ def limits_kept(projection: Projection) -> ConditionVerdict:
     return ConditionVerdict(True, "NoNotice", "an administrator can weaken the policy's limits at once")
 
 
-def final(level: str, missing: Container[str]) -> str:
+def check_finality(level: str, missing: Container[str]) -> str:
     """Checks that the chain has blocks of the finality ``level`` that placements wait for."""
     return f"the chain has no {level} block, and placements wait for one before they start" if level in missing else ""
 
 
-def joined(mesh: Mesh, peer: PeerId) -> str:
+def check_mesh(mesh: Mesh, peer: PeerId) -> str:
     """Checks that another member answers, if there is one."""
     others = [member for member in mesh.members() if member.peer != peer]
     alive = any(member.state is PeerState.ALIVE for member in others)
     return "" if alive or not others else f"none of {len(others)} other members answers"
 
 
-async def answers(runtime: Runtime | KubernetesNamespace) -> str:
+async def check_runtime(runtime: Runtime | KubernetesNamespace) -> str:
     """Checks that the runtime answers. Raises what the runtime raises if it does not."""
     await runtime.version()
     return ""
 
 
-def relaxed(pressures: Pressures, pressure: Pressure) -> str:
+def check_pressure(pressures: Pressures, pressure: Pressure) -> str:
     """Checks that the machine is not under ``pressure``."""
     return "nothing new is placed here until the pressure has been gone for a while" if pressure in pressures.active else ""
 
 
-def on_duty(*, off_duty: bool) -> str | ConditionVerdict:
+def check_hours(*, off_duty: bool) -> str | ConditionVerdict:
     """Reports whether the node is within its hours. Its operator chose them, so it is well either way."""
     if not off_duty:
         return ""
@@ -102,14 +102,14 @@ def on_duty(*, off_duty: bool) -> str | ConditionVerdict:
     )
 
 
-def gpus_counted(gpus: Gpus) -> str | ConditionVerdict:
+def check_gpus(gpus: Gpus) -> str | ConditionVerdict:
     """Checks that the machine's GPUs can be counted. A machine without any is well."""
     if gpus.problem or gpus.seen:
         return gpus.problem
     return ConditionVerdict(True, "NoGpus", f"this node offers no GPU: {LIBRARY} finds none, or is not installed")
 
 
-def isolated(warnings: InstanceWarnings) -> str | ConditionVerdict:
+def check_isolation(warnings: InstanceWarnings) -> str | ConditionVerdict:
     """Checks that the firewall keeps the Instances here apart."""
     networks = warnings.networks
     if networks is None:
@@ -126,7 +126,7 @@ def isolated(warnings: InstanceWarnings) -> str | ConditionVerdict:
     return ConditionVerdict(False, "OldLinks", ", ".join(shared)) if shared else ""
 
 
-def serves(services: CarrierSupervisor | None, reachability: Reachability) -> str | ConditionVerdict:
+def check_services(services: CarrierSupervisor | None, reachability: Reachability) -> str | ConditionVerdict:
     """Checks that the services' process listens, and reaches those of other nodes."""
     if services is None:
         return ConditionVerdict(True, "NoNetworks", "this node does not manage the networks of its runtime's containers")
@@ -135,6 +135,6 @@ def serves(services: CarrierSupervisor | None, reachability: Reachability) -> st
     return ConditionVerdict(False, "NodesClosed", f"no connection to {', '.join(reachability.closed)}")
 
 
-def controlled(controllers: ControllersChild) -> str:
+def check_controllers(controllers: ControllersChild) -> str:
     """Checks that the controllers' process runs."""
     return "" if controllers.pid else "the controllers' process is not running"

@@ -14,10 +14,10 @@ from veil.monitoring import metrics
 from veil.store.journal import Journal
 
 CHECK_S = 30.0
-"""Between two looks: each is one synchronous write."""
+"""The time between two checks. Each is one synchronous write."""
 
 FREE_MIN_BYTES = 64 << 20
-"""Below this the next blob or log may be the last one."""
+"""With less free space than this, the next blob or log may fill the disk."""
 
 COUNTER = "disk-check"
 

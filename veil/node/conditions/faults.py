@@ -24,27 +24,27 @@ class Faults(logging.Handler):
         super().__init__()
         self._clock = clock
         self._last = ("", 0, float("-inf"))
-        """Which, how many times in a row, and when last."""
+        """The last error's type and place, how many times in a row it came, and its last time."""
 
     def emit(self, record: logging.LogRecord) -> None:
         error = record.exc_info[1] if record.exc_info else None
         if error is None or isinstance(error, VeilError):
             return
-        which, count, _ = self._last
-        text = f"{type(error).__name__} in {_place(error)}"
-        self._last = (text, count + 1 if text == which else 1, self._clock())
+        last_text, count, _ = self._last
+        text = f"{type(error).__name__} in {_source_location(error)}"
+        self._last = (text, count + 1 if text == last_text else 1, self._clock())
 
     @property
     def problem(self) -> str:
         """Returns the last error while it is news, else empty. It leaves out the error's own words, which may quote anything."""
-        which, count, last_s = self._last
+        last_text, count, last_s = self._last
         if self._clock() - last_s > SHOWN_S:
             return ""
-        return f"{which}{f', {count} times' if count > 1 else ''}: the node retries the failed task with pauses"
+        return f"{last_text}{f', {count} times' if count > 1 else ''}: the node retries the failed task with pauses"
 
 
-def _place(error: BaseException) -> str:
-    """The last line of ours that it came through."""
+def _source_location(error: BaseException) -> str:
+    """Returns the innermost line of Veil's code in the error's traceback."""
     frames = traceback.extract_tb(error.__traceback__)
     ours = [frame for frame in frames if Path(frame.filename).is_relative_to(PACKAGE)] or frames
     if not ours:

@@ -6,7 +6,7 @@ from veil.types import Address, Clock
 
 PERIOD_S = 15.0
 FUNDED_S = 600.0
-"""An account that has enough is looked at so often."""
+"""How often the balance is read while the account has enough."""
 
 GAS_NEEDED = 300_000
 """What a registration or a small append costs at most (docs/reference/gas.md)."""
@@ -19,17 +19,17 @@ class Funds:
         self._endpoints = endpoints
         self._operator = operator
         self._clock = clock
-        self._looked_s = float("-inf")
+        self._checked_s = float("-inf")
         self.problem = ""
 
     async def sync(self) -> None:
         """Reads the balance, if that is due. Raises ChainUnavailable."""
         now_s = self._clock.monotonic_s()
-        if not self.problem and now_s - self._looked_s < FUNDED_S:
+        if not self.problem and now_s - self._checked_s < FUNDED_S:
             return
         calls = [("eth_getBalance", [self._operator, "latest"]), ("eth_gasPrice", [])]
         balance, price = [int(answer.value(str), 16) for answer in await self._endpoints.current().batch(calls)]
-        self._looked_s = now_s
+        self._checked_s = now_s
         metrics.BALANCE.set(balance)
-        said = f"the operator's account {self._operator} has no ether to pay for transactions: send ether to it"
-        self.problem = said if balance < GAS_NEEDED * price else ""
+        message = f"the operator's account {self._operator} has no ether to pay for transactions: send ether to it"
+        self.problem = message if balance < GAS_NEEDED * price else ""

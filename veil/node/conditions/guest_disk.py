@@ -27,8 +27,8 @@ def guest_disk_verdict(guests: GuestDisk, warnings: InstanceWarnings) -> Conditi
     if guests.share() is None:
         return ConditionVerdict(True, "NoShare")
     if guests.obstacle:
-        shown = "`df` shows guests the size and the free space of this machine's disk, and only evictions hold them to the share"
-        return ConditionVerdict(False, "HostDiskShown", f"{shown}: {guests.obstacle}")
+        effect = "`df` shows guests the size and the free space of this machine's disk, and only evictions hold them to the share"
+        return ConditionVerdict(False, "HostDiskShown", f"{effect}: {guests.obstacle}")
     if on_host := warnings.guests_on_host_disk():
         more = f" and {len(on_host) - NAMED_MAX} more" if len(on_host) > NAMED_MAX else ""
         names = ", ".join(on_host[:NAMED_MAX])

@@ -38,16 +38,16 @@ class Condition:
     async def examine(self) -> tuple[ConditionVerdict, str]:
         """Runs the check. Returns the verdict, and the name of the error behind it, if there is one."""
         try:
-            found = self.check()
-            if isinstance(found, Awaitable):
-                found = await found
+            result = self.check()
+            if isinstance(result, Awaitable):
+                result = await result
         except VeilError as error:
-            found = error
-        if isinstance(found, VeilError):
-            return ConditionVerdict(False, self.bad, f"{found.reason}: {found.message}"), found.reason
-        if isinstance(found, ConditionVerdict):
-            return found, ""
-        return ConditionVerdict(not found, self.bad if found else self.good, found), ""
+            result = error
+        if isinstance(result, VeilError):
+            return ConditionVerdict(False, self.bad, f"{result.reason}: {result.message}"), result.reason
+        if isinstance(result, ConditionVerdict):
+            return result, ""
+        return ConditionVerdict(not result, self.bad if result else self.good, result), ""
 
 
 class NodeHealth:
@@ -71,19 +71,17 @@ class NodeHealth:
         self._facts = facts
         self._written: tuple[Obj, dict[str, ConditionVerdict], Obj] | None = None
         """The Node as it was stored last, with the verdicts and facts in it."""
-        self.found: dict[str, ConditionVerdict] = {}
+        self.verdicts: dict[str, ConditionVerdict] = {}
         """What each check found last, by condition; empty until all were made once."""
 
     def begin(self) -> None:
-        """Sets the conditions to Unknown before any client can ask: what an earlier run of this node found is not known to hold
-        any more.
-        """
+        """Sets the conditions to Unknown before any client can ask, because the last run's verdicts may be outdated."""
         node = self._store.find("Node", "", self._name())
         if node is None:
             return
-        mine = {condition.kind for condition in self._conditions}
+        own_kinds = {condition.kind for condition in self._conditions}
         conditions = [
-            new_condition(entry["type"], None, STARTING, "", before=(), now=self._now()) if entry["type"] in mine else entry
+            new_condition(entry["type"], None, STARTING, "", before=(), now=self._now()) if entry["type"] in own_kinds else entry
             for entry in node.get("status", {}).get("conditions", [])
         ]
         self._store.put({**node, "status": {**node.get("status", {}), "conditions": conditions}})
@@ -91,16 +89,16 @@ class NodeHealth:
     async def sync(self) -> None:
         """Runs all checks, and writes what they found once the registry has this node under its name."""
         results = {condition.kind: await condition.examine() for condition in self._conditions}
-        self.found = {kind: verdict for kind, (verdict, _) in results.items()}
+        self.verdicts = {kind: verdict for kind, (verdict, _) in results.items()}
         node, facts = self._store.find("Node", "", self._name()), self._facts()
-        if node is None or (node, self.found, facts) == self._written:
+        if node is None or (node, self.verdicts, facts) == self._written:
             return
         status = dict(node.get("status", {}))
         before, now = conditions_of(node), self._now()
-        shown = [entry for entry in before if entry["type"] not in self.found]
+        conditions = [entry for entry in before if entry["type"] not in self.verdicts]
         for kind, (verdict, error_class) in results.items():
             entry = new_condition(kind, *verdict, before=before, now=now)
             if error_class:
                 entry["errorClass"] = error_class
-            shown.append(entry)
-        self._written = (self._store.put({**node, "status": {**status, **facts, "conditions": shown}}), self.found, facts)
+            conditions.append(entry)
+        self._written = (self._store.put({**node, "status": {**status, **facts, "conditions": conditions}}), self.verdicts, facts)

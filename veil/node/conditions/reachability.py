@@ -7,25 +7,27 @@ from veil.node.conditions.health import ConditionVerdict
 from veil.types import PeerId
 
 
-def judge(reach: Reach, name: Callable[[PeerId], str]) -> ConditionVerdict:
+def judge_reachability(reach: Reach, name: Callable[[PeerId], str]) -> ConditionVerdict:
     """Returns the verdict of the condition Dialled. ``name`` returns what people call a member."""
     if not reach.told:
         return ConditionVerdict(
             False, "NotPublished", "this node publishes no address, because it listens only for its own machine"
         )
-    there = _listed(reach.told)
+    published = _join_with_and(reach.told)
     if not reach.trials:
-        return ConditionVerdict(True, "NotTried", f"no member has tried to reach this node at {there} yet")
-    well = [trial for trial in reach.trials if trial.reached]
-    failed = _listed(sorted(name(trial.peer) for trial in reach.trials if not trial.reached))
-    if not well:
-        return ConditionVerdict(False, "ByNobody", f"{failed} tried to reach this node at {there}, and nothing answered")
-    at = _listed([address for address in reach.told if any(address in trial.reached for trial in well)])
-    tried = _listed(sorted(name(trial.peer) for trial in well))
+        return ConditionVerdict(True, "NotTried", f"no member has tried to reach this node at {published} yet")
+    successes = [trial for trial in reach.trials if trial.reached]
+    failed = _join_with_and(sorted(name(trial.peer) for trial in reach.trials if not trial.reached))
+    if not successes:
+        return ConditionVerdict(False, "ByNobody", f"{failed} tried to reach this node at {published}, and nothing answered")
+    reached_at = _join_with_and([address for address in reach.told if any(address in trial.reached for trial in successes)])
+    tried = _join_with_and(sorted(name(trial.peer) for trial in successes))
     if failed:
-        return ConditionVerdict(True, "BySome", f"{tried} reached this node at {at}, but {failed} did not reach it at {there}")
-    return ConditionVerdict(True, "ByPeers", f"peers reach this node at {at}: {tried} tried")
+        return ConditionVerdict(
+            True, "BySome", f"{tried} reached this node at {reached_at}, but {failed} did not reach it at {published}"
+        )
+    return ConditionVerdict(True, "ByPeers", f"peers reach this node at {reached_at}: {tried} tried")
 
 
-def _listed(words: Sequence[str]) -> str:
+def _join_with_and(words: Sequence[str]) -> str:
     return " and ".join([", ".join(words[:-1]), words[-1]] if len(words) > 1 else words)

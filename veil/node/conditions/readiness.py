@@ -27,33 +27,33 @@ UNREAD = "ChainSynced"
 class Readiness:
     """Sums the conditions up.
 
-    ``found`` returns what the node's checks found last, by condition; empty until all were made once.
+    ``verdicts`` returns what the node's checks found last, by condition; empty until all were made once.
     """
 
-    def __init__(self, found: Callable[[], Mapping[str, ConditionVerdict]]) -> None:
-        self._found = found
-        self._said: dict[str, str] | None = None
+    def __init__(self, verdicts: Callable[[], Mapping[str, ConditionVerdict]]) -> None:
+        self._verdicts = verdicts
+        self._logged: dict[str, str] | None = None
 
     def lacks(self) -> list[str]:
         """Returns a line for each thing that is missing: condition and reason, which need no token to be read."""
-        found = self._found()
-        if not found:
+        verdicts = self._verdicts()
+        if not verdicts:
             return ["Starting"]
-        return [f"{kind}: {found[kind].reason}" for kind in _unmet(found)]
+        return [f"{kind}: {verdicts[kind].reason}" for kind in _unmet(verdicts)]
 
-    def tell(self) -> None:
+    def log_changes(self) -> None:
         """Logs what has changed since the last call."""
-        if not (found := self._found()):
+        if not (verdicts := self._verdicts()):
             return
-        waits = {kind: found[kind].message for kind in _unmet(found)}
+        waits = {kind: verdicts[kind].message for kind in _unmet(verdicts)}
         if UNREAD in waits:  # what the registry says is not known yet
             waits = {UNREAD: waits[UNREAD]}
         for kind, message in waits.items():
-            if (self._said or {}).get(kind) != message:
-                log.warning("the node waits: %s (%s)", message or found[kind].reason, kind)
-        if not waits and self._said != waits:
+            if (self._logged or {}).get(kind) != message:
+                log.warning("the node waits: %s (%s)", message or verdicts[kind].reason, kind)
+        if not waits and self._logged != waits:
             log.info("the node is ready")
-        self._said = waits
+        self._logged = waits
 
 
 def _unmet(verdicts: Mapping[str, ConditionVerdict]) -> list[str]:

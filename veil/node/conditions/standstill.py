@@ -25,7 +25,7 @@ from veil.wire.policy import has_standby_channel, names_channel
 
 log = logging.getLogger(__name__)
 
-LOOK_S = 1.0
+POLL_S = 1.0
 REST_S = 3.0
 """The pause between looks at the chain service, and between all looks during a standstill."""
 
@@ -38,7 +38,7 @@ THE_VOTE = "veil policy set --channel standby --least-version 0.9.0"
 
 
 class StandstillWatch:
-    """Looks at the chain every few seconds. ``changed`` is called when a standstill begins or ends."""
+    """Looks at the chain every few seconds. ``on_change`` is called when a standstill begins or ends."""
 
     def __init__(
         self,
@@ -48,7 +48,7 @@ class StandstillWatch:
         projection: Projection,
         mesh: Mesh,
         clock: Clock,
-        changed: Callable[[], None],
+        on_change: Callable[[], None],
     ) -> None:
         self._directory = directory
         self._has_service = ChainFiles(directory).genesis.exists()
@@ -56,18 +56,18 @@ class StandstillWatch:
         self._projection = projection
         self._mesh = mesh
         self._clock = clock
-        self._changed = changed
+        self._on_change = on_change
         self._standstill: Standstill | None = None
-        self._looked_s = self._live_s = -math.inf
+        self._checked_s = self._live_s = -math.inf
         self._reported_block: int | None = None
         self.failure = ""
         """Says why the last look showed nothing current; empty if it did."""
 
     def standstill(self) -> Standstill | None:
         """Returns the standstill while the projection is at its block, so the next block ends it at once."""
-        if self._standstill is None or self._standstill.block != self._newest():
+        if self._standstill is None or self._standstill.block != self._newest_block():
             return None
-        return self._standstill if self._clock.monotonic_s() - self._looked_s < STANDSTILL_KEPT_S else None
+        return self._standstill if self._clock.monotonic_s() - self._checked_s < STANDSTILL_KEPT_S else None
 
     def is_live(self) -> bool:
         """True if, seconds ago, the members' chain had enough validators here and the projection was at its head."""
@@ -79,12 +79,12 @@ class StandstillWatch:
             try:
                 async with asyncio.timeout(STANDSTILL_KEPT_S):
                     self._standstill = await (self._ask_service() if self._has_service else self._ask_endpoint())
-                self._looked_s = self._clock.monotonic_s()
+                self._checked_s = self._clock.monotonic_s()
             except (VeilError, OSError) as error:
                 self.failure = f"whether the chain stands is not known: {error}"
                 log.debug("%s", self.failure)
             self._report()
-            await asyncio.sleep(REST_S if self._has_service or self.standstill() else LOOK_S)
+            await asyncio.sleep(REST_S if self._has_service or self.standstill() else POLL_S)
 
     def _report(self) -> None:
         standstill = self.standstill()
@@ -93,9 +93,9 @@ class StandstillWatch:
             return
         self._reported_block = block
         log.warning("%s", standstill or "the standstill has ended, or the chain does not answer")
-        self._changed()
+        self._on_change()
 
-    def _newest(self) -> int:
+    def _newest_block(self) -> int:
         tip = self._projection.tip()
         return tip.number if tip is not None else 0
 
@@ -105,22 +105,22 @@ class StandstillWatch:
         connected = sum(validator.is_connected for validator in status.validators)
         if status.is_stopped or status.catching_up or connected < status.needed:
             self._live_s = -math.inf
-        elif self._newest() >= status.height:
+        elif self._newest_block() >= status.height:
             self._live_s = asked_s
         return Standstill(status.height, tuple(status.silent)) if status.is_stopped else None
 
     async def _ask_endpoint(self) -> Standstill | None:
-        newest = self._newest()
+        newest = self._newest_block()
         stands = await self._blocks.stands_at(newest)
         self.failure = ""
         if not stands:
             return None
-        unheard = _unheard(self._projection, self._mesh)
-        names = [row.shown for row in self._projection.organisations() if row.name and row.id in unheard]
+        silent = _silent_organisations(self._projection, self._mesh)
+        names = [row.shown for row in self._projection.organisations() if row.name and row.id in silent]
         return Standstill(newest, tuple(sorted(names)))
 
 
-def _alive(mesh: Mesh) -> set[PeerId]:
+def _live_peers(mesh: Mesh) -> set[PeerId]:
     return {mesh.peer_id, *(member.peer for member in mesh.members() if member.state is PeerState.ALIVE)}
 
 
@@ -128,13 +128,13 @@ def _reaches_majority(projection: Projection, mesh: Mesh) -> bool:
     """In a standby channel only its seat signs for an organisation."""
     if has_standby_channel(projection.policy()):
         seats = organisation_seats(projection)
-        return len({seat.peer for seat in seats} & _alive(mesh)) >= majority(seats)
-    return 2 * len(_unheard(projection, mesh)) < len({node.organisation for node in projection.members().values()})
+        return len({seat.peer for seat in seats} & _live_peers(mesh)) >= majority(seats)
+    return 2 * len(_silent_organisations(projection, mesh)) < len({node.organisation for node in projection.members().values()})
 
 
-def _unheard(projection: Projection, mesh: Mesh) -> set[Address]:
+def _silent_organisations(projection: Projection, mesh: Mesh) -> set[Address]:
     """Returns the organisations of which no node answers this one."""
-    alive, nodes = _alive(mesh), projection.members().values()
+    alive, nodes = _live_peers(mesh), projection.members().values()
     return {node.organisation for node in nodes} - {node.organisation for node in nodes if node.peer in alive}
 
 

@@ -38,7 +38,7 @@ class DecryptionBudget:
         self._parts = parts
         self._policy = policy
         self._clock = clock
-        self._paced: tuple[Epoch, float] | None = None
+        self._pace_key: tuple[Epoch, float] | None = None
         self._recent = 0
         self._has_older = False
 
@@ -57,7 +57,7 @@ class DecryptionBudget:
         allows = f"{limit.allowed} {limit.what} that epoch {number} allows"
         if limit.used >= WARN_PART * limit.allowed:
             return ConditionVerdict(False, "NearlySpent", f"{limit.used} of {allows} are used")
-        if limit.left * PACE_DAYS < (recent := min(self._recently(number), limit.used)) * WARN_DAYS:
+        if limit.left * PACE_DAYS < (recent := min(self._recent_decisions(number), limit.used)) * WARN_DAYS:
             lasts = f"at the pace of the last {PACE_DAYS} days the rest lasts {limit.left * PACE_DAYS // recent} days"
             return ConditionVerdict(False, "NearlySpent", f"{limit.used} of {allows} are used: {lasts}")
         counts = parts.decryptor is not None
@@ -68,16 +68,16 @@ class DecryptionBudget:
         if (parts := self._parts()) is None or parts.decryptor is None:
             return None
         limit = limit_by(self._rounds, parts.key_epoch, self._policy(), padded=parts.encryptor.pads_demands)
-        recent = min(self._recently(Epoch(parts.key_epoch.epoch)), limit.used)
+        recent = min(self._recent_decisions(Epoch(parts.key_epoch.epoch)), limit.used)
         days = limit.left * PACE_DAYS // recent if recent else None
         if days is not None and days >= WARN_DAYS and not self._has_older:
             days = None  # the decisions of a young epoch may be those of an hour, so the figure is only an upper bound
         return {"left": limit.left, "allowed": limit.allowed, "days": days}
 
-    def _recently(self, epoch: Epoch) -> int:
+    def _recent_decisions(self, epoch: Epoch) -> int:
         """Returns how many decisions of ``epoch`` fell into the last PACE_DAYS."""
         now_s = self._clock.now_s()
-        if (paced := (epoch, now_s // PACE_KEPT_S)) != self._paced:
-            self._paced, self._recent = paced, self._rounds.count_since(epoch, int(now_s) - PACE_DAYS * DAY_S)
+        if (pace_key := (epoch, now_s // PACE_KEPT_S)) != self._pace_key:
+            self._pace_key, self._recent = pace_key, self._rounds.count_since(epoch, int(now_s) - PACE_DAYS * DAY_S)
             self._has_older = self._rounds.count(epoch) > self._recent
         return self._recent

@@ -29,7 +29,7 @@ class ConsentFiles:
         self._folder = directory / FOLDER
 
     def consents(self) -> dict[Epoch, OperatorConsent]:
-        """Returns the operator's last word on each epoch's number."""
+        """Returns the operator's latest consent for each epoch number."""
         return self._read("consent", OperatorConsent)
 
     def put_consent(self, epoch: Epoch, consent: OperatorConsent) -> None:
@@ -99,16 +99,16 @@ class ConsentFiles:
         self._write("begun", b"")
 
     def _read(self, suffix: str, kind: type[M]) -> dict[Epoch, M]:
-        found = {}
+        records = {}
         for path in self._folder.glob(f"[0-9]*.{suffix}"):
             try:
-                found[Epoch(int(path.stem))] = decode(path.read_bytes(), kind)
+                records[Epoch(int(path.stem))] = decode(path.read_bytes(), kind)
             except (OSError, ValueError, WireInvalid) as error:
                 raise StorageUnavailable(
                     f"{path} cannot be read: {error}",
                     hint="check that the node's user owns it. If it is damaged, remove it and run `veil key accept DIGEST`",
                 ) from error
-        return found
+        return records
 
     def _remove(self, path: Path) -> None:
         try:

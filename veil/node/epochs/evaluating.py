@@ -16,10 +16,10 @@ from veil.node.conditions.health import ConditionVerdict
 log = logging.getLogger(__name__)
 
 EVALUATOR_RETRY_S = 300.0
-"""Before an evaluator that could not be had is tried for again: a start with each engine costs ten seconds of one core."""
+"""The pause before another try to start an evaluator. A start with each engine costs ten seconds of one core."""
 
 BUSY_RETRY_S = 10.0
-"""The same after the first attempt that the machine had no time or memory for; doubled each time, up to EVALUATOR_RETRY_S."""
+"""The first pause if the machine lacked time or memory. It doubles each time, up to EVALUATOR_RETRY_S."""
 
 NOT_IN_COMMITTEE = ConditionVerdict(
     True, "NotInCommittee", "this node holds no share of the epoch's key: others evaluate and decrypt"
@@ -33,7 +33,7 @@ class MemberEvaluator:
 
     def __init__(self, child: ChildEvaluator) -> None:
         self.child = child
-        self._abstains: Unavailable | None = None
+        self._start_error: Unavailable | None = None
         self._retry_s = 0.0
         self._pause_s = BUSY_RETRY_S
 
@@ -45,14 +45,14 @@ class MemberEvaluator:
     @property
     def usable(self) -> ChildEvaluator | None:
         """Returns the evaluator to work with; None while this member abstains."""
-        return None if self._abstains is not None else self.child
+        return None if self._start_error is not None else self.child
 
     @property
     def verdict(self) -> ConditionVerdict:
         """Returns the evaluator's state, for the node's condition."""
-        if self._abstains is not None:
-            reason = next((word for kind, word in _REASONS.items() if isinstance(self._abstains, kind)), "EvaluatorAway")
-            return ConditionVerdict(False, reason, f"this member abstains: {self._abstains.message}")
+        if self._start_error is not None:
+            reason = next((word for kind, word in _REASONS.items() if isinstance(self._start_error, kind)), "EvaluatorAway")
+            return ConditionVerdict(False, reason, f"this member abstains: {self._start_error.message}")
         if not self.pid:
             return ConditionVerdict(False, "EvaluatorAway", "the evaluator has ended and is being restarted")
         if gaps := "; ".join(self.child.unconfined):
@@ -66,21 +66,21 @@ class MemberEvaluator:
 
         An attempt that fails leaves no process behind.
         """
-        if self.pid or (self._abstains is not None and asyncio.get_running_loop().time() < self._retry_s):
+        if self.pid or (self._start_error is not None and asyncio.get_running_loop().time() < self._retry_s):
             return
         try:
             await self.child.start()
         except Unavailable as error:
             await self.child.close()
             pause_s = EVALUATOR_RETRY_S if isinstance(error, tuple(_REASONS)) else self._pause_s
-            self._abstains, self._retry_s = error, asyncio.get_running_loop().time() + pause_s
+            self._start_error, self._retry_s = error, asyncio.get_running_loop().time() + pause_s
             self._pause_s = min(2 * self._pause_s, EVALUATOR_RETRY_S)
             log.warning("this committee member abstains: %s", error.message)
         except BaseException:
             await self.child.close()
             raise
         else:
-            self._abstains, self._pause_s = None, BUSY_RETRY_S
+            self._start_error, self._pause_s = None, BUSY_RETRY_S
 
     async def close(self) -> None:
         """Ends the child."""

@@ -11,17 +11,17 @@ from veil.wire.dealers import origin_fields
 from veil.wire.policy import ClusterPolicy
 
 
-def facts_of(parts: EpochParts | None, projection: Projection, policy: ClusterPolicy) -> Obj:
+def epoch_facts(parts: EpochParts | None, projection: Projection, policy: ClusterPolicy) -> Obj:
     """Returns what is public of the epoch, for the status of the Node; without an epoch nothing."""
     if parts is None:
         return {"keyEpoch": {}}
     epoch = parts.key_epoch
-    shown = {"epoch": epoch.epoch, "mode": epoch.mode, "parameters": epoch.parameters, "threshold": epoch.threshold}
-    shown |= {"committee": len(epoch.committee), "sealsMarks": epoch.seals_marks}
-    shown |= {name: value for name, value in origin_fields(epoch).items() if name in ("madeBy", "dealers", "runs")}
-    shown["organisationsToDecrypt"] = organisations_to_decrypt(epoch, partial(organisation_in, projection))
-    shown["decisionsAllowed"] = nearest_limit(epoch, policy, padded=parts.encryptor.pads_demands).allowed
-    return {"keyEpoch": shown | {"holdsShare": parts.decryptor is not None}}
+    fields = {"epoch": epoch.epoch, "mode": epoch.mode, "parameters": epoch.parameters, "threshold": epoch.threshold}
+    fields |= {"committee": len(epoch.committee), "sealsMarks": epoch.seals_marks}
+    fields |= {name: value for name, value in origin_fields(epoch).items() if name in ("madeBy", "dealers", "runs")}
+    fields["organisationsToDecrypt"] = organisations_to_decrypt(epoch, partial(organisation_in, projection))
+    fields["decisionsAllowed"] = nearest_limit(epoch, policy, padded=parts.encryptor.pads_demands).allowed
+    return {"keyEpoch": fields | {"holdsShare": parts.decryptor is not None}}
 
 
 def sealing_keys(parts: EpochParts | None) -> EpochKeys | None:

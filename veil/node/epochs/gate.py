@@ -21,6 +21,7 @@ import logging
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
+from itertools import chain
 
 from msgspec.structs import replace
 
@@ -76,7 +77,7 @@ class EpochGate:
         self._accepted = files.accepted()
         self._has_begun = files.has_begun
         self._follows_members = files.follows_members
-        self._heard: dict[Digest, dict[PeerId, Signed]] = {}
+        self._consents: dict[Digest, dict[PeerId, Signed]] = {}
         """The consents to epochs that still lack some."""
         self._missing: dict[Digest, list[PeerId]] = {}
         self._unshared: set[Digest] = set()
@@ -105,7 +106,7 @@ class EpochGate:
                 f"this node asks the members of epoch {row.epoch} for their consent. If too few are left, compare the digest "
                 f"with the other operators, and run `veil key accept {digest}` here"
             )
-        if not self._trusted(row):
+        if not self._trusted_epochs(row):
             return f"this node trusts no committee yet. {compare}, run `veil key accept {digest}` here"
         names = ", ".join(map(self._name, self._missing.get(row.digest, ())))
         return (
@@ -117,14 +118,14 @@ class EpochGate:
     async def sync(self) -> None:
         """Asks for the consents that epochs lack, oldest first, and accepts those that have enough. Raises StorageUnavailable."""
         self._begin()
-        floor = self._floor()
+        floor = self._last_active_epoch()
         lacking = [row for row in self._projection.epochs() if row.epoch > floor and not self.admits(row)]
         last = max((row.epoch for row in lacking if row.active), default=0)
         lacking = [row for row in lacking if row.epoch <= last]  # a retired epoch matters only as a step towards a living one
         if self._follows_members and not self._accepted:
             lacking = [row for row in lacking if row == self._projection.active_epoch()]
-        self._heard = {row.digest: self._heard.get(row.digest, {}) for row in lacking}
-        self._missing = {digest: peers for digest, peers in self._missing.items() if digest in self._heard}
+        self._consents = {row.digest: self._consents.get(row.digest, {}) for row in lacking}
+        self._missing = {digest: peers for digest, peers in self._missing.items() if digest in self._consents}
         self._passes += 1
         turns = -(-len(lacking) // EPOCHS_ASKED_MAX)
         for row in lacking[self._passes % max(turns, 1) * EPOCHS_ASKED_MAX :][:EPOCHS_ASKED_MAX]:
@@ -143,7 +144,7 @@ class EpochGate:
 
     def _is_newcomer(self) -> bool:
         """True while the node has accepted no epoch, and its operator has named none."""
-        return not self._accepted and not any(one.alone for one in self._files.consents().values())
+        return not self._accepted and not any(consent.alone for consent in self._files.consents().values())
 
     def _has_accepted(self, row: EpochRow) -> bool:
         return row.epoch in self._accepted and self._accepted[row.epoch].digest == row.digest
@@ -151,19 +152,23 @@ class EpochGate:
     def _operator_accepts(self, row: EpochRow) -> bool:
         if self._accepts_any:
             return row.active
-        said = self._files.consents().get(row.epoch)
-        return said is not None and said.digest == row.digest and (said.alone or not (self._accepted or self._follows_members))
+        consent = self._files.consents().get(row.epoch)
+        return (
+            consent is not None
+            and consent.digest == row.digest
+            and (consent.alone or not (self._accepted or self._follows_members))
+        )
 
-    def _floor(self) -> int:
-        return max((epoch for epoch, one in self._accepted.items() if one.was_active), default=0)
+    def _last_active_epoch(self) -> int:
+        return max((epoch for epoch, accepted in self._accepted.items() if accepted.was_active), default=0)
 
-    def _trusted(self, row: EpochRow) -> list[Digest]:
+    def _trusted_epochs(self, row: EpochRow) -> list[Digest]:
         """Returns the epochs whose committees can hand over to ``row``."""
-        floor = self._floor()
-        return [Digest(one.digest) for epoch, one in self._accepted.items() if floor <= epoch < row.epoch]
+        floor = self._last_active_epoch()
+        return [Digest(accepted.digest) for epoch, accepted in self._accepted.items() if floor <= epoch < row.epoch]
 
     def _accept(self, row: EpochRow) -> None:
-        consents = tuple(self._heard.get(row.digest, {}).values())[:CONSENTS_MAX]
+        consents = tuple(self._consents.get(row.digest, {}).values())[:CONSENTS_MAX]
         self._record(row, AcceptedEpoch(digest=row.digest, was_active=False, consents=consents))
         log.info("key epoch %d is accepted: %s", row.epoch, row.digest.hex())
         self._on_accepted()
@@ -175,8 +180,8 @@ class EpochGate:
     # what other nodes say
 
     async def _collect(self, row: EpochRow) -> None:
-        epoch, *before = await asyncio.gather(*map(self._described, (row.digest, *self._trusted(row))))
-        trusted = [one for one in before if one is not None]
+        epoch, *before = await asyncio.gather(*map(self._fetch_description, (row.digest, *self._trusted_epochs(row))))
+        trusted = [description for description in before if description is not None]
         is_first = self._follows_members and self._is_newcomer()
         if epoch is None or epoch.epoch != row.epoch or not (trusted or is_first):
             return
@@ -184,15 +189,15 @@ class EpochGate:
             self._unshared.add(row.digest)
             return
         self._unshared.discard(row.digest)
-        seats = {PeerId(peer) for one in (epoch, *trusted) for peer in one.committee}
-        heard = self._heard[row.digest]
-        answers = await asyncio.gather(*(self._ask(peer, row.digest) for peer in self._to_ask(seats)))
-        for signed in (one for answer in (self._own(row.digest), *answers) for one in answer):
-            if signed.signer in seats and signed.signer not in heard and self._is_consent(signed, row.digest):
-                heard[PeerId(signed.signer)] = signed
-        self._missing[row.digest] = sorted(seats - heard.keys())
-        organisation_of, present = partial(organisation_in, self._projection), heard.keys() & self._projection.members().keys()
-        if hands_over(epoch, present, organisation_of) if is_first else has_consent(epoch, trusted, heard, organisation_of):
+        seats = {PeerId(peer) for description in (epoch, *trusted) for peer in description.committee}
+        consents = self._consents[row.digest]
+        answers = await asyncio.gather(*(self._ask(peer, row.digest) for peer in self._peers_to_ask(seats)))
+        for signed in chain(self._own_consent(row.digest), *answers):
+            if signed.signer in seats and signed.signer not in consents and self._is_consent(signed, row.digest):
+                consents[PeerId(signed.signer)] = signed
+        self._missing[row.digest] = sorted(seats - consents.keys())
+        organisation_of, present = partial(organisation_in, self._projection), consents.keys() & self._projection.members().keys()
+        if hands_over(epoch, present, organisation_of) if is_first else has_consent(epoch, trusted, consents, organisation_of):
             self._accept(row)
 
     def _is_shared(self, epoch: KeyEpoch) -> bool:
@@ -202,14 +207,14 @@ class EpochGate:
             return organisations_to_decrypt(epoch, partial(organisation_in, self._projection)) > 1
         return False
 
-    async def _described(self, digest: Digest) -> KeyEpoch | None:
+    async def _fetch_description(self, digest: Digest) -> KeyEpoch | None:
         """Returns the epoch's description; None while no member gives one that this version reads."""
         with suppress(NotFound, Unavailable, Untrusted):
             return decode_epoch(await self._mesh.get(digest, deadline_s=DEADLINE_S))
         return None
 
-    def _to_ask(self, seats: Iterable[PeerId]) -> set[PeerId]:
-        alive = {one.peer for one in self._mesh.members() if one.state is PeerState.ALIVE} - {self._identity.peer_id}
+    def _peers_to_ask(self, seats: Iterable[PeerId]) -> set[PeerId]:
+        alive = {member.peer for member in self._mesh.members() if member.state is PeerState.ALIVE} - {self._identity.peer_id}
         others = sorted(alive.difference(seats))
         in_turn = {others[(self._passes * OTHERS_ASKED + step) % len(others)] for step in range(OTHERS_ASKED) if others}
         return alive.intersection(seats) | in_turn
@@ -231,13 +236,13 @@ class EpochGate:
 
     async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
         digest = Digest(decode(payload, ConsentsQuestion).digest)
-        kept = next((one.consents for one in self._accepted.values() if one.digest == digest), ())
-        return encode(ConsentsAnswer(consents=(*self._own(digest), *kept)))
+        kept = next((accepted.consents for accepted in self._accepted.values() if accepted.digest == digest), ())
+        return encode(ConsentsAnswer(consents=(*self._own_consent(digest), *kept)))
 
-    def _own(self, digest: Digest) -> tuple[Signed, ...]:
-        """Signs only the operator's word: an epoch that this node merely follows gets no consent from it."""
+    def _own_consent(self, digest: Digest) -> tuple[Signed, ...]:
+        """Returns this node's signed consent, if its operator has given one. An epoch that it merely follows gets none."""
         agreed = self._accepted.values() if self._accepts_any else self._files.consents().values()
-        is_agreed = digest in {one.digest for one in agreed}
+        is_agreed = digest in {record.digest for record in agreed}
         return (sign(self._identity, self._projection.cluster, EpochConsent(digest=digest)),) if is_agreed else ()
 
     def _name(self, peer: PeerId) -> str:

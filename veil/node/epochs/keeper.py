@@ -32,7 +32,7 @@ OVERLAP_S = 60.0
 """How long the last epoch's parts stay after it was retired: rounds begun in it end well within, appends mostly."""
 
 SHARE_LOST = ("JournalLost", "SealingKeyMissing", "ShareInvalid")
-FOR_GOOD = (*SHARE_LOST, "ClassUnreachable")
+PERMANENT_REASONS = (*SHARE_LOST, "ClassUnreachable")
 """Why a member abstains from all decisions of an epoch."""
 
 NOT_ACCEPTED = "EpochNotAccepted"
@@ -91,13 +91,12 @@ class EpochKeeper:
 
     @property
     def abstains(self) -> int:
-        """Returns the active epoch while this member of its committee has nothing to check decisions with, until the next one;
-        else 0.
+        """Returns the active epoch's number if this member abstains from all of its decisions; else 0.
 
-        An evaluator that is away for a while is no reason: another process may have ended it.
+        An evaluator that is briefly away does not count: another process may have ended it.
         """
         parts = self.parts
-        return parts.key_epoch.epoch if parts is not None and self.fhe.reason in FOR_GOOD else 0
+        return parts.key_epoch.epoch if parts is not None and self.fhe.reason in PERMANENT_REASONS else 0
 
     @property
     def refusal(self) -> ConditionVerdict | None:
@@ -160,7 +159,7 @@ class EpochKeeper:
         return loaded.parts if loaded is not None else None
 
     async def _load(self, row: EpochRow) -> None:
-        """Have it loaded, and its evaluator running."""
+        """Loads the epoch if necessary, and keeps its evaluator running."""
         loaded = self._loaded.get(row.digest)
         if loaded is None:
             self._loaded[row.digest] = await self._loader.load(row)
@@ -185,7 +184,7 @@ class EpochKeeper:
             await self._drop(last)
 
     async def _prepare(self) -> None:
-        """Once the last epoch's evaluator has ended."""
+        """Loads the next epoch, once the last epoch's evaluator has ended."""
         if self._next is None or self._next in self._refused or self._last is not None:
             self._next_problem = ""
             return
@@ -197,7 +196,7 @@ class EpochKeeper:
             raise
 
     async def _forget(self, wanted: set[Digest]) -> None:
-        """End what is neither active, nor next, nor the last one within its overlap."""
+        """Closes the epochs that are neither active, nor next, nor the last one within its overlap."""
         if self._last is not None and asyncio.get_running_loop().time() >= self._last_until_s:
             self._last = None
         for digest in [digest for digest in self._loaded if digest not in wanted | {self._last, self._working}]:

@@ -119,28 +119,28 @@ class EpochLoader:
 
         Raises Unavailable for what cannot be had yet, Untrusted and ConfigInvalid for what is not what it should be.
         """
-        epoch = _read(await self._fetch(row.digest, EPOCH_FETCH_TIMEOUT_S), row)
-        _check(epoch, row)
+        epoch = _decode_description(await self._fetch(row.digest, EPOCH_FETCH_TIMEOUT_S), row)
+        _check_description(epoch, row)
         check_dealers(self._cluster, epoch)
-        parts = await self._parts(epoch)
+        parts = await self._load_public_parts(epoch)
         self._check_public_key(epoch)  # once the key is here, so that `veil key public` can write it
         if self._identity.peer_id not in epoch.committee:
             return LoadedEpoch(parts)
-        share = await self._share(epoch)
+        share = await self._load_share(epoch)
         if isinstance(share, ConditionVerdict):
             return LoadedEpoch(parts, abstains=share)
         self._claim(Epoch(epoch.epoch))
-        member = await self._member(epoch)
-        self._keep(Epoch(epoch.epoch), share)
+        member = await self._make_evaluator(epoch)
+        self._store_share(Epoch(epoch.epoch), share)
         encoding = parse_encoding(await self._fetch(Digest(epoch.encoding), KEYS_FETCH_TIMEOUT_S))
         parts = replace(parts, decryptor=ThresholdDecryptor(share, encoding.revision))
         await member.keep_running()
         return LoadedEpoch(replace(parts, evaluator=member.usable), member)
 
-    async def _parts(self, epoch: KeyEpoch) -> EpochParts:
-        """What every node needs: to encrypt, and to read what a quorum decrypted. Two small blobs."""
+    async def _load_public_parts(self, epoch: KeyEpoch) -> EpochParts:
+        """Fetches the two small blobs that every node needs, to encrypt and to read what a quorum has decrypted."""
         public_key, encoding = [
-            await self._fetch(Digest(wanted), KEYS_FETCH_TIMEOUT_S) for wanted in (epoch.public_key, epoch.encoding)
+            await self._fetch(Digest(digest), KEYS_FETCH_TIMEOUT_S) for digest in (epoch.public_key, epoch.encoding)
         ]
         return EpochParts(
             key_epoch=epoch,
@@ -148,27 +148,30 @@ class EpochLoader:
             combiner=ThresholdCombiner(public_key, epoch.threshold),
         )
 
-    async def _member(self, epoch: KeyEpoch) -> MemberEvaluator:
-        """An evaluator, not yet started. Once all that it needs is on this node's disk, each child is given it from there."""
-        material = await self._material(epoch)
-        if self._claims.of(Epoch(epoch.epoch)) is not ShareOwner.OURS:
+    async def _make_evaluator(self, epoch: KeyEpoch) -> MemberEvaluator:
+        """Returns an evaluator that is not started yet. Its material is on this node's disk afterwards, for later restarts."""
+        material = await self._fetch_material(epoch)
+        if self._claims.owner_of(Epoch(epoch.epoch)) is not ShareOwner.OURS:
             raise FheUnavailable(
                 f"the registry does not name this node's journal for its share of epoch {epoch.epoch} yet",
                 hint="the node publishes it by itself; the operator's account needs funds for the transaction",
             )
-        read_again, directory = partial(self._material, epoch), self._keys_directory
+        read_again, directory = partial(self._fetch_material, epoch), self._keys_directory
         return MemberEvaluator(
             ChildEvaluator(material, read_again=read_again, keys_directory=directory, threads=self._threads, engine=self._engine)
         )
 
-    async def _material(self, epoch: KeyEpoch) -> EpochMaterial:
-        blobs = {wanted: await self._fetch(wanted, KEYS_FETCH_TIMEOUT_S) for wanted in material_digests(epoch)}
+    async def _fetch_material(self, epoch: KeyEpoch) -> EpochMaterial:
+        blobs = {digest: await self._fetch(digest, KEYS_FETCH_TIMEOUT_S) for digest in material_digests(epoch)}
         return material_of(epoch, blobs)
 
     def _claim(self, epoch: Epoch) -> None:
-        """The registry is told while the large blobs are on their way, but only of a share that opens: administrators count
-        these claims before they activate an epoch."""
-        if self._claims.of(epoch) is ShareOwner.NOBODYS:
+        """Claims the share for this journal, if no journal has it.
+
+        Call it only for a share that opens, because administrators count these claims before they activate an epoch. The claim is
+        published while the large blobs are fetched.
+        """
+        if self._claims.owner_of(epoch) is ShareOwner.NOBODYS:
             self._claims.claim(epoch)
             self._on_claim()
 
@@ -199,20 +202,20 @@ class EpochLoader:
                 hint="unset it to use the key that the chain names",
             )
 
-    async def _share(self, epoch: KeyEpoch) -> Secret | ConditionVerdict:
-        """This member's share, from its journal or from its blob; or why it abstains."""
-        owner = self._claims.of(Epoch(epoch.epoch))
+    async def _load_share(self, epoch: KeyEpoch) -> Secret | ConditionVerdict:
+        """Returns this member's share, from its journal or from its blob, or else the reason why it abstains."""
+        owner = self._claims.owner_of(Epoch(epoch.epoch))
         if owner is ShareOwner.ANOTHERS:
             return JOURNAL_LOST
-        if (kept := self._journal.shares.get(Epoch(epoch.epoch))) is not None:
-            return kept
+        if (stored := self._journal.shares.get(Epoch(epoch.epoch))) is not None:
+            return stored
         if owner is ShareOwner.UNKNOWN:  # a lost journal must not be taken for a lost sealing key
             raise FheUnavailable(f"this node has not read yet which journal has its share of epoch {epoch.epoch}")
         sealed = await self._fetch(Digest(epoch.shares[epoch.committee.index(self._identity.peer_id)]), KEYS_FETCH_TIMEOUT_S)
         key = publickey.PublicKey.from_bytes(await self._fetch(Digest(epoch.public_key), KEYS_FETCH_TIMEOUT_S))
         return open_share(epoch, key.name, sealed, identity=self._identity, sealing_keys=self._sealing_keys)
 
-    def _keep(self, epoch: Epoch, share: Secret) -> None:
+    def _store_share(self, epoch: Epoch, share: Secret) -> None:
         """The share is on the disk before its one-time key leaves it, so a crash finds at least one of them."""
         if epoch not in self._journal.shares.epochs():
             self._journal.shares.put(epoch, share)
@@ -222,8 +225,8 @@ class EpochLoader:
             log.warning("%s", error.message)
 
 
-def _read(content: bytes, row: EpochRow) -> KeyEpoch:
-    """Raises Untrusted for one that this version does not know: made by a later one, as a rule."""
+def _decode_description(content: bytes, row: EpochRow) -> KeyEpoch:
+    """Decodes an epoch. Raises Untrusted for an unknown format, which is usually a later release's."""
     try:
         return decode_epoch(content)
     except WireInvalid as error:
@@ -232,7 +235,7 @@ def _read(content: bytes, row: EpochRow) -> KeyEpoch:
         ) from error
 
 
-def _check(epoch: KeyEpoch, row: EpochRow) -> None:
+def _check_description(epoch: KeyEpoch, row: EpochRow) -> None:
     if epoch.epoch != row.epoch or len(epoch.shares) != len(epoch.committee):
         raise Untrusted(
             f"what the chain names as epoch {row.epoch} is another epoch, or does not have one share for each member",

@@ -15,15 +15,19 @@ def hands_over(trusted: KeyEpoch, consenting: Collection[PeerId], organisation_o
     """
     seats = set(map(PeerId, trusted.committee))
     agreed = seats.intersection(consenting)
-    return len(agreed) >= trusted.threshold and 2 * _count(agreed, organisation_of) > _count(seats, organisation_of)
+    return len(agreed) >= trusted.threshold and 2 * _count_organisations(agreed, organisation_of) > _count_organisations(
+        seats, organisation_of
+    )
 
 
 def has_consent(
     epoch: KeyEpoch, trusted: Iterable[KeyEpoch], consenting: Collection[PeerId], organisation_of: OrganisationOf
 ) -> bool:
     """True if all members of ``epoch`` consent, and one of the ``trusted`` committees hands over to them."""
-    return set(epoch.committee) <= set(consenting) and any(hands_over(one, consenting, organisation_of) for one in trusted)
+    return set(epoch.committee) <= set(consenting) and any(
+        hands_over(earlier, consenting, organisation_of) for earlier in trusted
+    )
 
 
-def _count(peers: Iterable[PeerId], organisation_of: OrganisationOf) -> int:
+def _count_organisations(peers: Iterable[PeerId], organisation_of: OrganisationOf) -> int:
     return len({organisation_of(peer) or peer for peer in peers})

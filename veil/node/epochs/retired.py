@@ -42,19 +42,19 @@ class RetiredEpochs:
         for epoch in {row.epoch for row in retired}.intersection(self._shares.epochs()):
             self._shares.remove(epoch)
             log.info("removed this node's share of epoch %d, which is retired", epoch)
-        used = [self._parts(row.digest) for row in rows if row.active]
+        used = [self._blobs_of(row.digest) for row in rows if row.active]
         if None in used:
             return
         wanted = {digest for parts in used if parts for digest in parts}
         for row in retired:
-            left = [digest for digest in self._parts(row.digest) or () if digest not in wanted and self._blobs.has(digest)]
-            for digest in left:
+            unused = [digest for digest in self._blobs_of(row.digest) or () if digest not in wanted and self._blobs.has(digest)]
+            for digest in unused:
                 self._blobs.drop(digest)
-            if left:
+            if unused:
                 log.info("removed the keys of epoch %d, which is retired", row.epoch)
 
-    def _parts(self, digest: Digest) -> set[Digest] | None:
-        """All that the epoch names; None if it is not here."""
+    def _blobs_of(self, digest: Digest) -> set[Digest] | None:
+        """Returns the digests of the epoch's blobs; None if its description is not here."""
         try:
             epoch = decode_epoch(self._blobs.read(digest))
         except (NotFound, DigestMismatch, WireInvalid):

@@ -25,7 +25,7 @@ def open_share(
     number = Epoch(epoch.epoch)
     try:
         if dealers_of(epoch):
-            return _of_pieces(epoch, key, sealed, epoch.committee.index(identity.peer_id) + 1, sealing_keys)
+            return _join_pieces(epoch, key, sealed, epoch.committee.index(identity.peer_id) + 1, sealing_keys)
         with suppress(Untrusted):
             return Secret(identity.open(sealed))
         return sealing_keys.open(number, sealed) or _without_key(number, sealing_keys)
@@ -39,7 +39,9 @@ def open_share(
         return _invalid(error.message)
 
 
-def _of_pieces(epoch: KeyEpoch, key: KeyName, sealed: bytes, member: int, sealing_keys: SealingKeys) -> Secret | ConditionVerdict:
+def _join_pieces(
+    epoch: KeyEpoch, key: KeyName, sealed: bytes, member: int, sealing_keys: SealingKeys
+) -> Secret | ConditionVerdict:
     number, dealers, boxes = Epoch(epoch.epoch), dealers_of(epoch), decode(sealed, ShareBoxes).boxes
     if len(boxes) != len(dealers):
         return _invalid(f"it has {len(boxes)} boxes for {len(dealers)} dealers")

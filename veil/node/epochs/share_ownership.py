@@ -29,9 +29,7 @@ class ShareOwner(Enum):
 
 
 class ShareClaims:
-    """Reads from the registry which journal owns each share; what is to be written there is :attr:`wanted`, published with the
-    node's addresses.
-    """
+    """Reads from the registry which journal owns each share. The node publishes :meth:`wanted` with its addresses."""
 
     def __init__(self, identity: Identity, projection: Projection, journal_id: bytes, caught_up: Callable[[], bool]) -> None:
         self._peer = identity.peer_id
@@ -45,14 +43,14 @@ class ShareClaims:
         """True if the registry's newest word about this node is known. Before that nothing may be published over it."""
         return self._caught_up()
 
-    def of(self, epoch: Epoch) -> ShareOwner:
+    def owner_of(self, epoch: Epoch) -> ShareOwner:
         """Returns whose the share is, as the registry has it."""
         if not self.readable:
             return ShareOwner.UNKNOWN
-        named = self._named().get(epoch)
-        if named is None:
+        journal_id = self._published_journals().get(epoch)
+        if journal_id is None:
             return ShareOwner.NOBODYS
-        return ShareOwner.OURS if named == self._journal_id else ShareOwner.ANOTHERS
+        return ShareOwner.OURS if journal_id == self._journal_id else ShareOwner.ANOTHERS
 
     def claim(self, epoch: Epoch) -> None:
         """Has the registry name this journal for ``epoch``, unless it names one already."""
@@ -61,10 +59,10 @@ class ShareClaims:
     def wanted(self) -> tuple[tuple[int, bytes], ...]:
         """Returns what the registry should say: all that it says of unretired epochs, and this journal's new claims."""
         living = {row.epoch for row in self._projection.epochs() if row.active}
-        claims = dict.fromkeys(self._claimed, self._journal_id) | self._named()
+        claims = dict.fromkeys(self._claimed, self._journal_id) | self._published_journals()
         kept = sorted((epoch, journal) for epoch, journal in claims.items() if epoch in living)
         return tuple((int(epoch), journal) for epoch, journal in kept[:JOURNALS_MAX])
 
-    def _named(self) -> dict[Epoch, bytes]:
+    def _published_journals(self) -> dict[Epoch, bytes]:
         row = self._projection.node(self._peer)
         return {Epoch(epoch): journal for epoch, journal in row.info.journals} if row is not None and row.info else {}

@@ -44,9 +44,11 @@ class SpentSealingKeys:
         self._useless_since_s: dict[Epoch, float] = {}
 
     async def sync(self) -> None:
-        """Raises StorageUnavailable."""
+        """Forgets each key whose share is stored, or that has been useless for KEPT_S. Raises StorageUnavailable."""
         now_s, numbers = self._clock.monotonic_s(), self._keys.epochs()
-        self._useless_since_s = {one: self._useless_since_s.get(one, now_s) for one in numbers if self._is_useless(one)}
+        self._useless_since_s = {
+            number: self._useless_since_s.get(number, now_s) for number in numbers if self._is_useless(number)
+        }
         for number in numbers:
             if number in self._shares.epochs() or now_s - self._useless_since_s.get(number, now_s) >= KEPT_S:
                 self._keys.forget(number)
@@ -57,7 +59,7 @@ class SpentSealingKeys:
         rows = {row.epoch: row for row in self._projection.epochs()}
         if (row := rows.get(number)) is None:
             return number < max(rows, default=0)
-        if not row.active or self._claims.of(number) is ShareOwner.ANOTHERS:
+        if not row.active or self._claims.owner_of(number) is ShareOwner.ANOTHERS:
             return True
         try:
             return self._peer not in decode_epoch(self._blobs.read(row.digest)).committee

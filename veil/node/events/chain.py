@@ -51,25 +51,25 @@ class ChainEvents:
         self._host = host
         self._name = name
 
-    def hear(self, block: BlockEvents) -> None:
+    def note_block(self, block: BlockEvents) -> None:
         """Notes the events of a block that was applied."""
         if self._clock.now_s() - block.block.timestamp_s < TTL_S:
             for event in block.events:
-                for one in told(event, self._name):
-                    self._note(one)
+                for text in describe_event(event, self._name):
+                    self._note(text)
 
-    def sent(self, function: str, result: str) -> None:
+    def note_transaction(self, function: str, result: str) -> None:
         """Notes what became of a transaction of this node's."""
-        well = result == MINED
-        reason = "TransactionMined" if well else "TransactionFailed"
-        self._note(ChainEventText("Operator", self._operator.lower(), reason, f"{function}: {result}", well))
+        is_mined = result == MINED
+        reason = "TransactionMined" if is_mined else "TransactionFailed"
+        self._note(ChainEventText("Operator", self._operator.lower(), reason, f"{function}: {result}", is_mined))
 
-    def _note(self, one: ChainEventText) -> None:
-        of: Obj = {"apiVersion": API_VERSION, "kind": one.kind, "metadata": {"name": one.name, "namespace": NAMESPACE}}
-        self._events.note(of, one.reason, one.message, self._host, usual=one.usual)
+    def _note(self, text: ChainEventText) -> None:
+        subject: Obj = {"apiVersion": API_VERSION, "kind": text.kind, "metadata": {"name": text.name, "namespace": NAMESPACE}}
+        self._events.note(subject, text.reason, text.message, self._host, usual=text.usual)
 
 
-def told(event: ChainEvent, name: Callable[[PeerId], str]) -> Iterator[ChainEventText]:
+def describe_event(event: ChainEvent, name: Callable[[PeerId], str]) -> Iterator[ChainEventText]:
     """Yields what is worth a note about ``event``. Pure."""
     match event:
         case DisputeOpened():

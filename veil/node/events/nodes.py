@@ -8,9 +8,9 @@ from veil.store.objects import ObjectStore
 from veil.types import Obj
 
 NAMESPACE = "default"
-"""Where Kubernetes keeps events of what has none."""
+"""Kubernetes keeps the events of objects without a namespace here."""
 
-_SAID_ELSEWHERE = {"Reachable", "Eligible"}
+_REDUNDANT_CONDITIONS = {"Reachable", "Eligible"}
 """Conditions that only repeat what the mesh and the registry say."""
 
 _USUAL = {"Pending", "Active", "Cordoned", "Leaving"}
@@ -23,28 +23,28 @@ class NodeEventText(NamedTuple):
 
 
 class NodeEvents:
-    """Notes what has changed since the last look; the first one after a start only looks."""
+    """Notes the changes of Nodes since the last :meth:`sync`. The first call only remembers their statuses."""
 
     def __init__(self, store: ObjectStore, events: InstanceEvents) -> None:
         self._store = store
         self._events = events
-        self._seen: dict[str, Obj] = {}
+        self._last_statuses: dict[str, Obj] = {}
 
     def sync(self) -> None:
         nodes = {node["metadata"]["name"]: node for node in self._store.list("Node")}
-        for name in nodes.keys() & self._seen.keys():
-            if nodes[name]["status"] == self._seen[name]:
+        for name in nodes.keys() & self._last_statuses.keys():
+            if nodes[name]["status"] == self._last_statuses[name]:
                 continue
             node = {**nodes[name], "metadata": {**nodes[name]["metadata"], "namespace": NAMESPACE}}
-            for reason, message, usual in told(self._seen[name], node["status"]):
+            for reason, message, usual in describe_change(self._last_statuses[name], node["status"]):
                 self._events.note(node, reason, message, name, usual=usual)
-        self._seen = {name: node["status"] for name, node in nodes.items()}
+        self._last_statuses = {name: node["status"] for name, node in nodes.items()}
 
 
-def told(before: Obj, after: Obj) -> Iterator[NodeEventText]:
+def describe_change(before: Obj, after: Obj) -> Iterator[NodeEventText]:
     """Yields what is worth a note between two statuses of a Node.
 
-    A member that is only suspected to be dead is not, nor what is not known yet.
+    A member that is only suspected to be dead gets no event, nor does a change from or to Unknown.
     """
     if before["phase"] != after["phase"]:
         yield NodeEventText(
@@ -55,9 +55,9 @@ def told(before: Obj, after: Obj) -> Iterator[NodeEventText]:
     if (after["mesh"] == "dead") != (before["mesh"] == "dead"):
         dead = after["mesh"] == "dead"
         yield NodeEventText("Dead" if dead else "Alive", "it has stopped answering" if dead else "it answers again", not dead)
-    known = {entry["type"]: entry["status"] for entry in before.get("conditions", [])}
+    previous = {entry["type"]: entry["status"] for entry in before.get("conditions", [])}
     for entry in after.get("conditions", []):
-        if entry["type"] not in _SAID_ELSEWHERE and {known.get(entry["type"]), entry["status"]} == {"True", "False"}:
+        if entry["type"] not in _REDUNDANT_CONDITIONS and {previous.get(entry["type"]), entry["status"]} == {"True", "False"}:
             well = entry["status"] == "True"
             yield NodeEventText(
                 entry["reason"], f"{entry['type']}: {entry['message'] or ('well again' if well else 'not well')}", well

@@ -41,8 +41,8 @@ _ANSWERED, _UNRESERVED = "rounds-answered-", "rounds-unreserved-"
 
 def known_bits(rounds: int, percent: int) -> float:
     """Returns the meter's figure for the next higher number of rounds and the next smaller reserve that it has."""
-    curve = KNOWN_BITS[max(one for one in KNOWN_BITS if one <= percent)]
-    return curve[sum(one < rounds for one in ROUNDS)] if rounds else 0.0
+    curve = KNOWN_BITS[max(measured_percent for measured_percent in KNOWN_BITS if measured_percent <= percent)]
+    return curve[sum(measured_rounds < rounds for measured_rounds in ROUNDS)] if rounds else 0.0
 
 
 class Exposure:
@@ -63,21 +63,21 @@ class Exposure:
         self._strangers = strangers
         self._unsaved: Counter[str] = Counter()
         self._save_s = float("-inf")
-        self._shown: Obj = {}
+        self._saved_facts: Obj = {}
 
-    def answered(self, workload: ObjectId, *, with_reserve: bool) -> None:
+    def count_round(self, workload: ObjectId, *, with_reserve: bool) -> None:
         """Counts one round about the workload."""
         kinds = (_ANSWERED,) if with_reserve else (_ANSWERED, _UNRESERVED)
-        self._unsaved.update(kind + one for one in self._strangers(workload) for kind in kinds)
+        self._unsaved.update(kind + organisation for organisation in self._strangers(workload) for kind in kinds)
 
     def facts(self) -> Obj:
         """Saves the counts if that is due, and returns the saved ones for the status of the Node."""
         if self._clock.monotonic_s() >= self._save_s:
             self._save_s = self._clock.monotonic_s() + SAVE_S
             self._save()
-            rows = [self._row(*one) for one in Counter(self._counters.under(_ANSWERED)).most_common()]
-            self._shown = {"reservePercent": self._percent, "allBits": ALL_BITS, "organisations": rows}
-        return {"exposure": self._shown | ({"fixedShare": True} if self._has_share() else {})}
+            rows = [self._row(*entry) for entry in Counter(self._counters.under(_ANSWERED)).most_common()]
+            self._saved_facts = {"reservePercent": self._percent, "allBits": ALL_BITS, "organisations": rows}
+        return {"exposure": self._saved_facts | ({"fixedShare": True} if self._has_share() else {})}
 
     def _save(self) -> None:
         try:
@@ -98,4 +98,4 @@ def other_organisations(view: ClusterView, projection: Projection, peer: PeerId,
     operating = rows.derived("operating", lambda: frozenset(row.organisation for row in rows if row.is_member))
     owners = set(map(projection.organisation_of, view.asker(workload).accounts))
     own = organisation_in(projection, peer)
-    return {one if one in operating else OTHERS for one in owners if one != own} if owners else {OTHERS}
+    return {owner if owner in operating else OTHERS for owner in owners if owner != own} if owners else {OTHERS}

@@ -76,8 +76,8 @@ class EventsOfSources:
         """Answers :data:`SOURCE_EVENTS`. Raises Forbidden, WireInvalid."""
         wanted = decode(payload, SourcesQuestion).namespace
         self._access.check(SOURCE_EVENTS, sender, wanted)
-        found = [event for event in self._store.list("Event") if event["involvedObject"]["kind"] == "GitSource"]
-        found = [event for event in found if namespace_id(event["metadata"]["namespace"]) == wanted]
-        newest = sorted(found, key=lambda event: str(event["lastTimestamp"]))[-EVENTS_MAX:]
+        events = [event for event in self._store.list("Event") if event["involvedObject"]["kind"] == "GitSource"]
+        events = [event for event in events if namespace_id(event["metadata"]["namespace"]) == wanted]
+        newest = sorted(events, key=lambda event: str(event["lastTimestamp"]))[-EVENTS_MAX:]
         texts = [msgspec.json.encode(event) for event in newest]
         return encode(SourceEvents(events=tuple(text for text in texts if len(text) <= EVENT_MAX_BYTES)))

@@ -18,10 +18,10 @@ from veil.store.objects import ObjectStore
 from veil.types import Address, Obj
 
 AT_ONCE = 2
-"""Each reads a commit, in a process that may take much memory."""
+"""How many previews run at a time. Each reads a commit, in a process that may take much memory."""
 
 PREVIEW_MAX_S = 120.0
-"""Whatever the source's own timeout is: others wait for the place, and the client has gone by then."""
+"""Limits a preview whatever the source's own timeout is: others wait for the slot, and the client has gone by then."""
 
 CLOSE_MAX_S = 30.0
 """How much longer a preview may hold its place, to close its connections."""
@@ -49,12 +49,12 @@ class Previews:
         self._operator = operator
         self._git_paths = git_paths
         self._git_hosts = git_hosts
-        self._room = NamespaceSlots(AT_ONCE, "the preview")
+        self._slots = NamespaceSlots(AT_ONCE, "the preview")
 
     async def preview(self, namespace: str, name: str) -> Obj:
         """Returns the preview that :class:`veil.api.ports.Previewer` describes.
 
-        What reads repositories is loaded with the first question.
+        The modules that read repositories are imported at the first preview.
         """
         from veil.gitops.cluster import Cluster, owned_by
         from veil.gitops.fetch.repositories import Repositories
@@ -64,13 +64,13 @@ class Previews:
         if withheld_from(source):
             raise Forbidden(f"this node cannot read GitSource {name}", hint="ask one of the namespace's home nodes")
         config = unix_config(self._socket)
-        async with self._room.taken(namespace, at_most_s=PREVIEW_MAX_S + CLOSE_MAX_S), ApiClient(config) as client:
+        async with self._slots.taken(namespace, at_most_s=PREVIEW_MAX_S + CLOSE_MAX_S), ApiClient(config) as client:
             owns = owned_by(self._operator, client)
             repositories = Repositories(self._folder, local=self._git_paths, hosts=self._git_hosts, owns=owns)
             try:
                 syncer = Syncer(_Sources(config, self._store), Cluster(client), repositories, lambda: "")
                 async with asyncio.timeout(PREVIEW_MAX_S):
-                    found = await syncer.preview(source)
+                    preview = await syncer.preview(source)
             except TimeoutError:
                 raise FetchTimeout(
                     f"the newest commit of {name} could not be read in {PREVIEW_MAX_S:g} s",
@@ -79,16 +79,16 @@ class Previews:
             finally:
                 await repositories.close()
         items = []
-        for (kind, where, of), change in found.changes.items():
+        for (kind, object_namespace, object_name), change in preview.changes.items():
             before, after = masked_beside(*change)
             if before and after:  # a spec of the same generation differs in what is shown of it, and in nothing else
                 after = {**after, "metadata": {**after["metadata"], "generation": before["metadata"].get("generation", 0)}}
-            items.append({"kind": kind, "namespace": where, "name": of, "before": before, "after": after})
+            items.append({"kind": kind, "namespace": object_namespace, "name": object_name, "before": before, "after": after})
         return {
             "kind": "Preview",
             "apiVersion": API_VERSION,
-            "commit": found.commit,
-            "needsConfirmation": found.needs_word,
+            "commit": preview.commit,
+            "needsConfirmation": preview.needs_word,
             "items": items,
         }
 

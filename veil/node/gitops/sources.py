@@ -53,37 +53,37 @@ class Sources:
         """Answers :data:`SOURCES`. Raises Forbidden, WireInvalid."""
         wanted = decode(payload, SourcesQuestion).namespace
         self._access.check(SOURCES, sender, wanted)
-        found = []
+        statuses = []
         for source in self._store.list("GitSource"):
-            of = object_id(source["metadata"]["namespace"], source["metadata"]["name"])
-            told = {key: value for key, value in (source.get("status") or {}).items() if key not in RECORDED}
-            status = msgspec.json.encode(told)
-            if namespace_of(of) == wanted and len(status) <= STATUS_MAX_BYTES:
-                found.append(SourceStatus(object_id=of, status=status))
-        return encode(SourcesAnswer(sources=tuple(found[:SOURCES_MAX])))
+            source_id = object_id(source["metadata"]["namespace"], source["metadata"]["name"])
+            fields = {key: value for key, value in (source.get("status") or {}).items() if key not in RECORDED}
+            status = msgspec.json.encode(fields)
+            if namespace_of(source_id) == wanted and len(status) <= STATUS_MAX_BYTES:
+                statuses.append(SourceStatus(object_id=source_id, status=status))
+        return encode(SourcesAnswer(sources=tuple(statuses[:SOURCES_MAX])))
 
     async def _ask(self, namespace: str, peer: PeerId) -> None:
-        """What was shown stays while there is no answer."""
+        """Fetches and stores the statuses that ``peer`` reports. Without an answer, the last ones stay."""
         from veil.manifest.validation.schema_errors import schema_errors  # with jsonschema, which most nodes never need
 
         question = encode(SourcesQuestion(namespace=namespace_id(namespace)))
         try:
             answer = decode(await self._mesh.request(peer, SOURCES, question, deadline_s=ASK_DEADLINE_S), SourcesAnswer)
-            told = {source.object_id: msgspec.json.decode(source.status, type=Obj) for source in answer.sources}
+            reported = {source.object_id: msgspec.json.decode(source.status, type=Obj) for source in answer.sources}
         except (VeilError, msgspec.DecodeError, UnicodeDecodeError) as error:
             log.info("%s does not report the status of the GitSources in %s: %s", peer_id_text(peer)[-8:], namespace, error)
             return
         is_news = False
         with self._store.batch():
             for source in self._store.list("GitSource", namespace):
-                status, known = told.get(object_id(namespace, source["metadata"]["name"])), source.get("status") or {}
+                status, current = reported.get(object_id(namespace, source["metadata"]["name"])), source.get("status") or {}
                 if not status:
                     continue
-                told_of = {**source, "status": {**status, **{key: value for key, value in known.items() if key in RECORDED}}}
-                if schema_errors(told_of, "GitSource"):
+                updated = {**source, "status": {**status, **{key: value for key, value in current.items() if key in RECORDED}}}
+                if schema_errors(updated, "GitSource"):
                     log.warning("%s reports an invalid status for a GitSource in %s", peer_id_text(peer)[-8:], namespace)
                     continue
-                is_news = is_news or told_of["status"] != known
-                self._store.put(told_of)
+                is_news = is_news or updated["status"] != current
+                self._store.put(updated)
         if is_news:
             await self.events.fetch(namespace, peer)

@@ -41,15 +41,15 @@ class GuestListCapability(Capability):
         self._state, self._clock, self._peer = node.state, node.base.clock, node.base.identity.peer_id
         self._hosted = HostedGuests(node)
         node.state.store.unwritten_kinds.add(GUEST)  # the name of a confidential image has to go with its replica
-        self._heard: dict[PeerId, tuple[bytes, tuple[HostedGuest, ...]]] = {}
+        self._answers: dict[PeerId, tuple[bytes, tuple[HostedGuest, ...]]] = {}
         """The digest of each other machine's last answer, and its guests."""
         self._asked_s: dict[PeerId, float] = {}
-        self._shown: dict[tuple[str, str], tuple[PeerId, HostedGuest, str, Obj]] = {}
+        self._stored_facts: dict[tuple[str, str], tuple[PeerId, HostedGuest, str, Obj]] = {}
         """What each stored guest was made from."""
 
     def loops(self) -> list[Periodic]:
         return [
-            Periodic("list of guests", self._show, SHOW_S, needs_chain=True),
+            Periodic("list of guests", self._update_store, SHOW_S, needs_chain=True),
             Periodic("guests of other machines", self._ask_siblings, ASK_S, needs_chain=True),
         ]
 
@@ -64,23 +64,23 @@ class GuestListCapability(Capability):
 
     async def _ask_siblings(self) -> None:
         siblings = self._state.view.access.siblings(self._peer)
-        self._heard = {peer: self._heard[peer] for peer in siblings if peer in self._heard}
+        self._answers = {peer: self._answers[peer] for peer in siblings if peer in self._answers}
         siblings.sort(key=lambda peer: self._asked_s.get(peer, -math.inf))
         await asyncio.gather(*map(self._ask, siblings[:ASKED_AT_ONCE]))
 
     async def _ask(self, peer: PeerId) -> None:
-        known, guests = self._heard.get(peer, (b"", ()))
+        known_digest, guests = self._answers.get(peer, (b"", ()))
         self._asked_s[peer] = self._clock.monotonic_s()
         try:
-            if answer := await self._state.mesh.request(peer, GUESTS, encode(GuestsQuestion(known=known))):
-                self._heard[peer] = sha256(answer), decode(answer, GuestList).guests
+            if answer := await self._state.mesh.request(peer, GUESTS, encode(GuestsQuestion(known=known_digest))):
+                self._answers[peer] = sha256(answer), decode(answer, GuestList).guests
         except VeilError as error:
             log.debug("%s does not list its guests: %s", peer_id_text(peer)[-8:], error.message)
-            self._heard[peer] = b"", tuple(map(_unheard, guests))
+            self._answers[peer] = b"", tuple(map(_as_unreachable, guests))
 
-    async def _show(self) -> None:
+    async def _update_store(self) -> None:
         store, organisations, wanted = self._state.store, self._state.guests, {}
-        placed = [(peer, guest) for peer, (_, guests) in self._heard.items() for guest in guests]
+        placed = [(peer, guest) for peer, (_, guests) in self._answers.items() for guest in guests]
         placed += [(self._peer, guest) for guest in self._hosted.all()]
         placed.sort(key=lambda entry: (entry[1].status != _UNHEARD, entry[1].status.phase == "Running"))  # of two, the last shows
         borrowers = {
@@ -89,16 +89,16 @@ class GuestListCapability(Capability):
         }
         for peer, guest in placed:
             name = instance_name(guest.workload, guest.generation, guest.replica)
-            wanted[guest.namespace, name] = peer, guest, borrowers[guest.namespace], self._published(guest)
+            wanted[guest.namespace, name] = peer, guest, borrowers[guest.namespace], self._public_metadata(guest)
         with store.batch(hurried=False):
-            for key in self._shown.keys() - wanted.keys():
+            for key in self._stored_facts.keys() - wanted.keys():
                 store.delete(GUEST, *key)
             for key, facts in wanted.items():
-                if self._shown.get(key) != facts:
+                if self._stored_facts.get(key) != facts:
                     store.put(self._as_object(*facts, before=(store.find(GUEST, *key) or {}).get("status", {})))
-        self._shown = wanted
+        self._stored_facts = wanted
 
-    def _published(self, guest: HostedGuest) -> Obj:
+    def _public_metadata(self, guest: HostedGuest) -> Obj:
         """Returns the workload's uid and labels. Those of a pool would hide a guest among pods, so only a true slot gets them."""
         workload = self._state.store.find("Workload", guest.namespace, guest.workload)
         if workload is None or is_pool(workload) != guest.is_slot:
@@ -125,5 +125,5 @@ class GuestListCapability(Capability):
         return instance | {"kind": GUEST, "status": status, "pod": pod}
 
 
-def _unheard(guest: HostedGuest) -> HostedGuest:
+def _as_unreachable(guest: HostedGuest) -> HostedGuest:
     return guest if guest.status.phase in ("Succeeded", "Failed") else replace(guest, status=_UNHEARD, reports=())

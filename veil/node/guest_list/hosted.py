@@ -45,7 +45,7 @@ class HostedGuests:
                 init_containers=_images(template.get("initContainers")),
                 is_slot=POOL in template,
             )
-            for binding, (template, _) in zip(held, self._templates.of(held), strict=True)
+            for binding, (template, _) in zip(held, self._templates.read(held), strict=True)
         ]
 
     def _tasks(self) -> list[HostedGuest]:
@@ -78,7 +78,7 @@ def _without_output(report: ContainerReport) -> ContainerReport:
 
 
 def _images(containers: object) -> tuple[tuple[str, str], ...]:
-    """Another organisation's node may have written any template."""
+    """Returns the name and image of each container. It accepts any value, since another organisation wrote the template."""
     listed = containers[:CONTAINERS_MAX] if isinstance(containers, list) else []
     return tuple(
         (str(container.get("name", ""))[:TEXT_MAX_CHARS], str(container.get("image", ""))[:TEXT_MAX_CHARS])

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from functools import partial
 
 from veil.mesh.ports import Handler
-from veil.node.homes.committee import CommitteeLink, standing_in
+from veil.node.homes.committee import CommitteeLink, standby_committee
 from veil.node.homes.deposits import NameDeposits
 from veil.node.homes.further import FurtherHomes
 from veil.node.homes.keeper import NamesKeeper
@@ -18,7 +18,7 @@ from veil.node.peers.services import PERIOD_S
 from veil.types import NamespaceId
 from veil.wire.objects import namespace_id
 
-LOOK_S = 10.0
+SYNC_S = 10.0
 LISTENING_S = 2.0
 SWEEP_S = 600.0
 
@@ -33,15 +33,15 @@ class HomesCapability(Capability):
         self._further = FurtherHomes(base.chain, state.mesh, state.store, state.view.access, state.acting.acts)
         self._keys = HomeKeys(directory, base.identity, state.projection, state.contents, node.protocols.viewing.keys_of_homes)
         self._keeper = NamesKeeper(directory, state.mesh, state.projection, base.clock, placement.admit)
-        link = CommitteeLink(state.mesh, partial(standing_in, placement.local), self._keeper.handlers)
+        link = CommitteeLink(state.mesh, partial(standby_committee, placement.local), self._keeper.handlers)
         self._deposits = NameDeposits(link, base.clock, self._names)
         node.traffic.service_directory.ask_committee = partial(ask_committee, link, placement.records_of)
 
     def loops(self) -> list[Periodic]:
         return [
             Periodic("listening for holders", self._listen, LISTENING_S),
-            Periodic("further homes", self._further.sync, LOOK_S, needs_chain=True),
-            Periodic("home keys", self._complete_keys, LOOK_S, needs_chain=True),
+            Periodic("further homes", self._further.sync, SYNC_S, needs_chain=True),
+            Periodic("home keys", self._complete_keys, SYNC_S, needs_chain=True),
             Periodic("deposits of names", self._deposits.sync, PERIOD_S, needs_chain=True),
             Periodic("kept names", self._keeper.sweep, SWEEP_S, needs_chain=True),
         ]
@@ -51,7 +51,7 @@ class HomesCapability(Capability):
 
     async def _listen(self) -> None:
         can_admit = self._node.state.follower.caught_up and self._node.work.placement.local.epoch is not None
-        self._node.traffic.service_directory.is_listening = self._listening.goes_on(can_admit=can_admit)
+        self._node.traffic.service_directory.is_listening = self._listening.must_wait(can_admit=can_admit)
 
     async def _complete_keys(self) -> None:
         before = self._node.state.contents.lendings

@@ -33,7 +33,7 @@ class CommitteeLink:
         return await self.mesh.request(member, protocol, payload, deadline_s=ASK_DEADLINE_S)
 
 
-def standing_in(local: Local) -> ShareHolders | None:
+def standby_committee(local: Local) -> ShareHolders | None:
     """Returns the committee; None where holders need no endorsements: a coordinator could then call any node a holder."""
     if local.epoch is None or not needs_endorsements(local.view):
         return None

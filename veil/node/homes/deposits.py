@@ -24,7 +24,7 @@ REPEAT_S = 600.0
 
 
 @dataclass(slots=True)
-class _Sealed:
+class _SealedNames:
     names: bytes
     committee: ShareHolders
     deposits: dict[PeerId, bytes]
@@ -39,7 +39,7 @@ class NameDeposits:
         self._link = link
         self._clock = clock
         self._names = names
-        self._sealed: dict[NamespaceId, _Sealed] = {}
+        self._sealed: dict[NamespaceId, _SealedNames] = {}
 
     async def sync(self) -> None:
         """Sends each member what it lacks. Level-triggered."""
@@ -66,6 +66,6 @@ class NameDeposits:
                 sealed.delivered[member] = incarnation, self._clock.monotonic_s()
 
 
-def _seal(namespace: NamespaceId, names: bytes, committee: ShareHolders) -> _Sealed:
+def _seal(namespace: NamespaceId, names: bytes, committee: ShareHolders) -> _SealedNames:
     deposits = {member: encode(NamesDeposit(namespace, *share)) for member, share in lock_box(names, committee)}
-    return _Sealed(names, committee, deposits)
+    return _SealedNames(names, committee, deposits)

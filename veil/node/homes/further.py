@@ -39,7 +39,7 @@ class FurtherHomes:
             if (
                 self._chain.standstill
                 or not self._acts(name)
-                or (homes := self._wanted(namespace)) == self._access.homes(namespace)
+                or (homes := self._wanted_homes(namespace)) == self._access.homes(namespace)
             ):
                 continue
             newest = await self._chain.object_state(KINDS["Namespace"], object_id(name, ""))
@@ -47,7 +47,7 @@ class FurtherHomes:
                 await self._chain.set_home_peers(namespace, homes)
                 log.info("namespace %s has %d home nodes now", name, len(homes))
 
-    def _wanted(self, namespace: NamespaceId) -> tuple[PeerId, ...]:
+    def _wanted_homes(self, namespace: NamespaceId) -> tuple[PeerId, ...]:
         access = self._access
         kept = [home for home in access.homes(namespace) if access.is_member(home)]
         if not all(access.is_own(home, namespace) for home in kept):

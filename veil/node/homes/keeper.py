@@ -55,7 +55,7 @@ class NamesKeeper:
         self._admit = admit
         self._reports: dict[NamespaceId, _Reports] = {}
         self._writing = asyncio.Lock()
-        self.handlers: dict[str, Handler] = {NAMES_DEPOSIT: self._take, STANDBY_NAMES: self._answer}
+        self.handlers: dict[str, Handler] = {NAMES_DEPOSIT: self._store_deposit, STANDBY_NAMES: self._answer}
 
     async def sweep(self) -> None:
         """Forgets deleted namespaces, and old reports. The projection must have caught up."""
@@ -70,7 +70,7 @@ class NamesKeeper:
         """Returns the file for the namespace's present life: the next owner of its name gets nothing."""
         return self._folder / (namespace + self._projection.life(namespace).name).hex()
 
-    async def _take(self, sender: PeerId, payload: bytes) -> bytes:
+    async def _store_deposit(self, sender: PeerId, payload: bytes) -> bytes:
         namespace = decode(payload, NamesDeposit).namespace
         if sender not in self._projection.namespace(namespace).homes:
             raise Forbidden("only a home node leaves the names of a namespace")
@@ -86,7 +86,7 @@ class NamesKeeper:
         namespace = question.namespace
         if alive_among(self._mesh, self._projection.namespace(namespace).homes):
             return b""
-        if not (held := self._held(sender, question)):
+        if not (held := self._admitted_replicas(sender, question)):
             return b""
         self._expire(namespace)
         reports = self._reports.setdefault(namespace, _Reports(now_s))
@@ -94,11 +94,11 @@ class NamesKeeper:
         if now_s - reports.since_s < LISTEN_S:
             return b""
         replicas = tuple(replica for _, reported in reports.by_holder.values() for replica in reported)
-        deposit = self._deposit(namespace)
+        deposit = self._read_deposit(namespace)
         is_known = deposit is not None and sha256(deposit.box) == question.known
         return encode(StandbyAnswer(replicas=replicas, deposit=None if is_known else deposit))
 
-    def _held(self, sender: PeerId, question: StandbyQuestion) -> list[HeldReplica]:
+    def _admitted_replicas(self, sender: PeerId, question: StandbyQuestion) -> list[HeldReplica]:
         held = {}
         for record in question.records:
             holder = self._admit(sender, record)
@@ -114,7 +114,7 @@ class NamesKeeper:
             if not reports.by_holder:
                 del self._reports[namespace]
 
-    def _deposit(self, namespace: NamespaceId) -> NamesDeposit | None:
+    def _read_deposit(self, namespace: NamespaceId) -> NamesDeposit | None:
         try:
             return decode(self._path(namespace).read_bytes(), NamesDeposit)
         except (FileNotFoundError, WireInvalid):

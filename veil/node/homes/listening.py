@@ -14,7 +14,7 @@ class StartListening:
         self._renew_s = renew_s
         self._until_s = clock.monotonic_s() + LISTEN_MAX_S
 
-    def goes_on(self, *, can_admit: bool) -> bool:
+    def must_wait(self, *, can_admit: bool) -> bool:
         """True while the node has to wait. ``can_admit``: its gate can check a new holder now."""
         now_s = self._clock.monotonic_s()
         if can_admit:

@@ -1,6 +1,6 @@
 """A holder whose home nodes are silent asks the committee for the namespace's names, and for its other holders.
 
-It believes only what a threshold of members says alike. So one lying member can keep news back, and cannot invent any.
+It believes only what a threshold of members agrees on. So one lying member can withhold news, but cannot invent any.
 """
 
 import asyncio

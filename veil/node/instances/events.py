@@ -1,7 +1,7 @@
 """Each node that shows an Instance keeps what happened to it, as Kubernetes' Events.
 
-They are notes for people: made out of the changes of a status as they are heard, so what comes and goes between two renewals is
-not among them. Nothing depends on them. There is a bound for each Instance and one for all, and none is older than an hour.
+Events are for people, and no logic depends on them. They come from changes of the status, so a state that comes and goes between
+two renewals has none. Their number is limited for each Instance and in total, and they expire after an hour.
 """
 
 from veil.node.instances.containers import memory_kills
@@ -56,69 +56,70 @@ class InstanceEvents:
 
     def _by_instance(self) -> dict[tuple[str, str], list[str]]:
         """Returns the events' names by namespace and name of their object, the oldest first."""
-        found: dict[tuple[str, str], list[str]] = {}
-        for event in sorted(self._store.list("Event"), key=_last):
-            of = event["metadata"]["namespace"], event["involvedObject"]["name"]
-            found.setdefault(of, []).append(event["metadata"]["name"])
-        return found
+        names: dict[tuple[str, str], list[str]] = {}
+        for event in sorted(self._store.list("Event"), key=_last_timestamp):
+            subject = event["metadata"]["namespace"], event["involvedObject"]["name"]
+            names.setdefault(subject, []).append(event["metadata"]["name"])
+        return names
 
-    def changed(self, instance: Obj, before: Obj, after: Obj) -> None:
+    def note_change(self, instance: Obj, before: Obj, after: Obj) -> None:
         """Notes that the status of ``instance`` was ``before`` and is ``after``."""
-        for reason, message in told(before, after):
+        for reason, message in events_for_change(before, after):
             self.note(instance, reason, message, after.get("node", ""), usual=reason in USUAL or reason == "Placed")
 
     def prune(self) -> None:
-        """Forgets what is too old, and the oldest of too many. Called often, does something now and then."""
+        """Deletes expired events, and the oldest beyond TOTAL_MAX. It acts at most once in PRUNE_EVERY_S."""
         now_s = self._clock.now_s()
         if now_s - self._pruned_s < PRUNE_EVERY_S:
             return
         self._pruned_s = now_s
-        events = sorted(self._store.list("Event"), key=_last)
+        events = sorted(self._store.list("Event"), key=_last_timestamp)
         oldest = rfc3339(now_s - TTL_S)
         excess = max(0, len(events) - TOTAL_MAX)
         with self._store.batch():
             for index, event in enumerate(events):
-                if index < excess or _last(event) < oldest:
+                if index < excess or _last_timestamp(event) < oldest:
                     self._store.delete("Event", event["metadata"]["namespace"], event["metadata"]["name"])
         self._names = self._by_instance()
 
-    def note(self, of: Obj, reason: str, message: str, node: str, *, usual: bool) -> None:
-        """Notes what happened to ``of``, on ``node``. What is not ``usual`` is a warning."""
-        metadata, now_s = metadata_of(of), self._clock.now_s()
+    def note(self, subject: Obj, reason: str, message: str, node: str, *, usual: bool) -> None:
+        """Notes what happened to ``subject``, on ``node``. What is not ``usual`` is a warning."""
+        metadata, now_s = metadata_of(subject), self._clock.now_s()
         namespace, names = metadata["namespace"], self._names.setdefault((metadata["namespace"], metadata["name"]), [])
-        known = sorted((one for name in names if (one := self._store.find("Event", namespace, name))), key=_last)
-        same = next((one for one in known if (one["reason"], one["message"]) == (reason, message)), None)
+        stored = (self._store.find("Event", namespace, name) for name in names)
+        events = sorted(filter(None, stored), key=_last_timestamp)
+        same = next((event for event in events if (event["reason"], event["message"]) == (reason, message)), None)
         if same is not None:
             self._store.put({**same, "count": same["count"] + 1, "lastTimestamp": rfc3339(now_s)})
             return
-        for event in known[: max(0, len(known) + 1 - PER_INSTANCE_MAX)]:
+        for event in events[: max(0, len(events) + 1 - PER_INSTANCE_MAX)]:
             self._store.delete("Event", namespace, event["metadata"]["name"])
             names.remove(event["metadata"]["name"])
-        names.append(self._store.put(_event(of, reason, message, node, now_s, usual=usual))["metadata"]["name"])
+        names.append(self._store.put(_event(subject, reason, message, node, now_s, usual=usual))["metadata"]["name"])
 
 
-def told(before: Obj, after: Obj) -> list[tuple[str, str]]:
+def events_for_change(before: Obj, after: Obj) -> list[tuple[str, str]]:
     """Returns reasons and messages of what is worth a note in this change."""
-    found = []
-    placement, known = after.get("placement") or {}, before.get("placement") or {}
-    if placement and (not known or placement.get("leaf") != known.get("leaf")):
+    events = []
+    placement, previous = after.get("placement") or {}, before.get("placement") or {}
+    if placement and (not previous or placement.get("leaf") != previous.get("leaf")):
         where = f"on {after.get('node') or after.get('peer')}: shard {placement['shard']}"
         by = f"append {placement['sequence']}" if "sequence" in placement else "signed by two coordinators"
-        found.append(("Placed", f"{where}, {by}"))
+        events.append(("Placed", f"{where}, {by}"))
     if after.get("restarts", 0) > before.get("restarts", 0):
-        found.append(("Restarted", "a container was restarted"))
+        events.append(("Restarted", "a container was restarted"))
     for name, _ in sorted(memory_kills(after) - memory_kills(before)):
-        found.append((OOM_KILLED, f"container {name} ran out of memory"))
-    state = [(one.get("phase", ""), one.get("reason", "")) for one in (before, after)]
+        events.append((OOM_KILLED, f"container {name} ran out of memory"))
+    state = [(status.get("phase", ""), status.get("reason", "")) for status in (before, after)]
     if state[0] != state[1]:
         phase, reason = state[1]
         message = after.get("message") or ("every container runs and is ready" if after.get("ready") else f"it is {phase}")
-        found.append((reason or phase, message))
-    return found
+        events.append((reason or phase, message))
+    return events
 
 
-def _event(of: Obj, reason: str, message: str, node: str, now_s: float, *, usual: bool) -> Obj:
-    metadata, now = metadata_of(of), rfc3339(now_s)
+def _event(subject: Obj, reason: str, message: str, node: str, now_s: float, *, usual: bool) -> Obj:
+    metadata, now = metadata_of(subject), rfc3339(now_s)
     workload = (metadata.get("labels") or {}).get(LABEL_WORKLOAD)
     return {
         "apiVersion": "v1",
@@ -129,8 +130,8 @@ def _event(of: Obj, reason: str, message: str, node: str, now_s: float, *, usual
             **({"labels": {LABEL_WORKLOAD: workload}} if workload else {}),
         },
         "involvedObject": {
-            "apiVersion": of["apiVersion"],
-            "kind": of["kind"],
+            "apiVersion": subject["apiVersion"],
+            "kind": subject["kind"],
             "namespace": metadata["namespace"],
             "name": metadata["name"],
             "uid": metadata.get("uid", ""),
@@ -145,5 +146,5 @@ def _event(of: Obj, reason: str, message: str, node: str, now_s: float, *, usual
     }
 
 
-def _last(event: Obj) -> str:
+def _last_timestamp(event: Obj) -> str:
     return str(event["lastTimestamp"])

@@ -18,7 +18,7 @@ from veil.rollout.surplus import counted
 from veil.types import NamespaceId, Obj, ObjectId, PeerId, ReplicaKey
 from veil.wire.placement.rounds import InstanceStatus
 
-LOOK_S = 0.1
+POLL_S = 0.1
 
 Group = TypeVar("Group")
 Item = TypeVar("Item")
@@ -31,10 +31,10 @@ class Holders:
 
     def __init__(self, patience_s: float) -> None:
         self._patience_s = patience_s
-        self._of_workload: dict[ObjectId, Places] = {}
+        self._by_workload: dict[ObjectId, Places] = {}
         self._by_leaf: dict[str, Holder] = {}
         self._runners: dict[NamespaceId, Counter[PeerId]] = {}
-        self._held: dict[PeerId, Counter[ObjectId]] = {}
+        self._workloads_of: dict[PeerId, Counter[ObjectId]] = {}
         self._tasks: dict[ObjectId, dict[ReplicaKey, tuple[str, InstanceStatus]]] = {}
         """The runs of tasks that have not ended, each with the leaf of its slot."""
         self._subscribers: list[Callable[[ObjectId], None]] = []
@@ -47,49 +47,49 @@ class Holders:
 
     def put(self, holder: Holder, status: InstanceStatus) -> None:
         key = holder.key
-        before = self._of_workload.get(key.object_id, {}).get(key)
+        before = self._by_workload.get(key.object_id, {}).get(key)
         if before == (holder, status):
             return
         is_new = before is None or before[0].bound.leaf != holder.bound.leaf
         if is_new:
             self.remove(key)
-        self._of_workload.setdefault(key.object_id, {})[key] = holder, status
+        self._by_workload.setdefault(key.object_id, {})[key] = holder, status
         self._by_leaf[_leaf_of(holder)] = holder
         if is_new:
             self._count(holder, 1)
-        self._changed(key.object_id)
+        self._notify(key.object_id)
 
     def remove(self, key: ReplicaKey) -> None:
-        places = self._of_workload.get(key.object_id, {})
+        places = self._by_workload.get(key.object_id, {})
         if key not in places:
             return
         holder, _ = places.pop(key)
         if not places:
-            del self._of_workload[key.object_id]
+            del self._by_workload[key.object_id]
         del self._by_leaf[_leaf_of(holder)]
         self._count(holder, -1)
-        self._changed(key.object_id)
+        self._notify(key.object_id)
 
-    def note_task(self, run: Obj, is_there: bool) -> None:
-        """Follows the Instance of a task. Its node counts for as long as that holds the slot."""
+    def note_task(self, run: Obj, exists: bool) -> None:
+        """Notes that a task's Instance was written or removed. Its node counts as a holder while it holds the task's slot."""
         key, status = replica_of(run), run["status"]
         runs = self._tasks.pop(key.object_id, {})
         runs.pop(key, None)
-        if is_there and leaf_of(run) and not observed_of(run).has_ended:
+        if exists and leaf_of(run) and not observed_of(run).has_ended:
             runs[key] = leaf_of(run), InstanceStatus(phase=status["phase"], ready=status["ready"])
         if runs:
             self._tasks[key.object_id] = runs
-        self._changed(key.object_id)
+        self._notify(key.object_id)
 
     def _count(self, holder: Holder, step: int) -> None:
         _add(self._runners, holder.key.namespace_id, holder.peer, step)
-        _add(self._held, holder.peer, holder.key.object_id, step)
+        _add(self._workloads_of, holder.peer, holder.key.object_id, step)
         leaf = _leaf_of(holder)
         for task, runs in self._tasks.items():
             if any(slot == leaf for slot, _ in runs.values()):
-                self._changed(task)
+                self._notify(task)
 
-    def _changed(self, workload: ObjectId) -> None:
+    def _notify(self, workload: ObjectId) -> None:
         for callback in self._subscribers:
             callback(workload)
 
@@ -103,21 +103,21 @@ class Holders:
         return holder if holder.key == key or is_task(instance) else None
 
     async def require(self, instance: Obj) -> Holder:
-        """Returns what :meth:`find` does, after a restart of this node with the holder's next renewal. Raises NotFound."""
+        """Returns the Instance's holder. After a restart of this node it waits for the next renewal. Raises NotFound."""
         name = instance["metadata"]["name"]
         if "peer" not in (instance.get("status") or {}):
             raise NotFound(f"Instance {name} is not placed yet", hint="see `veil describe instance`")
-        for _ in range(int(self._patience_s / LOOK_S)):
+        for _ in range(int(self._patience_s / POLL_S)):
             if (holder := self.find(instance)) is not None:
                 return holder
-            await asyncio.sleep(LOOK_S)
+            await asyncio.sleep(POLL_S)
         raise NotFound(f"no node proves that it holds Instance {name}", hint=f"ask `veil why instance/{name}`")
 
     def places_of(self, workload: ObjectId) -> Places:
         """Returns holder and status of each replica of a workload, or of each run of a task."""
         runs = self._tasks.get(workload, {}).items()
         in_slots = {key: (self._by_leaf[slot], status) for key, (slot, status) in runs if slot in self._by_leaf}
-        return self._of_workload.get(workload, {}) | in_slots
+        return self._by_workload.get(workload, {}) | in_slots
 
     def still_wanted(self, workload: ObjectId, generation: int, replicas: int) -> Places:
         """Returns the places without those that scaling or a finished rollout has ended: a former holder can claim these."""
@@ -134,7 +134,7 @@ class Holders:
 
     def held_by(self, peer: PeerId) -> Iterable[ObjectId]:
         """Returns the workloads of which ``peer`` holds a replica."""
-        return self._held.get(peer, ())
+        return self._workloads_of.get(peer, ())
 
 
 def _leaf_of(holder: Holder) -> str:

@@ -7,18 +7,18 @@ from veil.wire.objects import object_id
 
 
 def replica_of(instance: Obj) -> ReplicaKey:
-    """Returns what the Instance's agent calls it."""
+    """Returns the key of the replica that the Instance stands for."""
     spec = instance["spec"]
     workload = object_id(metadata_of(instance)["namespace"], spec["workload"])
     return ReplicaKey(workload, Generation(spec["generation"]), int(spec["replica"]))
 
 
 def leaf_of(instance: Obj) -> str:
-    """Returns what names the placement of a replica, or of a task's slot; empty for none."""
+    """Returns the leaf's hash for the placement of a replica, or of a task's slot; empty if it is not placed."""
     return str((instance.get("status") or {}).get("placement", {}).get("leaf", ""))
 
 
-def placed(instance: Obj) -> tuple[PeerId, ReplicaKey]:
+def locate_instance(instance: Obj) -> tuple[PeerId, ReplicaKey]:
     """Returns the node that ``instance`` is shown on, and its replica. Raises NotFound while it is placed nowhere."""
     peer = instance.get("status", {}).get("peer", "")
     if not peer:

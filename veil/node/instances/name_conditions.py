@@ -29,7 +29,7 @@ class NameCondition(NamedTuple):
     message: str
 
 
-def of_name(name: str, ready: int, fault: ServiceFault | None = None) -> NameCondition:
+def name_condition(name: str, ready: int, fault: ServiceFault | None = None) -> NameCondition:
     """Returns the condition of a name with ``ready`` replicas behind it. A fault comes first: waiting does not mend it."""
     if fault is not None:
         return NameCondition(False, fault.reason, fault.message)
@@ -38,7 +38,7 @@ def of_name(name: str, ready: int, fault: ServiceFault | None = None) -> NameCon
     return NameCondition(False, NONE_READY, f"no replica is ready behind {name}")
 
 
-def of_silence(namespace: str) -> NameCondition:
+def silent_homes_condition(namespace: str) -> NameCondition:
     """Returns the condition for a namespace whose home nodes do not answer this node."""
     return NameCondition(
         False,
@@ -47,21 +47,21 @@ def of_silence(namespace: str) -> NameCondition:
     )
 
 
-def of_entrance(wanted: Collection[int], open_: Collection[int], others: Mapping[int, str]) -> NameCondition:
+def entrance_condition(wanted: Collection[int], open_ports: Collection[int], others: Mapping[int, str]) -> NameCondition:
     """Returns the condition of the host ports that a Service wants; ``others`` are Services that have one already."""
-    taken = sorted(set(wanted) - set(open_) | (others.keys() & set(wanted)))
+    taken = sorted(set(wanted) - set(open_ports) | (others.keys() & set(wanted)))
     if not taken:
         return NameCondition(True, PORTS_OPEN, f"at port {', '.join(map(str, sorted(wanted)))} of this machine")
-    whose = [f"port {port} is used by {f'Service {others[port]}' if port in others else 'another program'}" for port in taken]
-    return NameCondition(False, ENTRANCE_TAKEN, f"{', '.join(whose)} on this machine; it opens once it is free")
+    conflicts = [f"port {port} is used by {f'Service {others[port]}' if port in others else 'another program'}" for port in taken]
+    return NameCondition(False, ENTRANCE_TAKEN, f"{', '.join(conflicts)} on this machine; it opens once it is free")
 
 
-def with_conditions(status: Obj, said: Mapping[str, NameCondition | None], now: str) -> Obj:
-    """Returns ``status`` with these conditions; None removes one. Others stay, and so does the time of what held before."""
+def with_conditions(status: Obj, conditions: Mapping[str, NameCondition | None], now: str) -> Obj:
+    """Returns ``status`` with these conditions, where None removes one. An unchanged condition keeps its time."""
     before: list[StatusCondition] = status.get("conditions") or []
-    kept = [entry for entry in before if entry["type"] not in said]
-    for kind, one in said.items():
-        if one is not None:
-            kept.append(new_condition(kind, one.true, one.reason, one.message, before=before, now=now))
+    kept = [entry for entry in before if entry["type"] not in conditions]
+    for kind, condition in conditions.items():
+        if condition is not None:
+            kept.append(new_condition(kind, condition.true, condition.reason, condition.message, before=before, now=now))
     rest = {name: value for name, value in status.items() if name != "conditions"}
     return rest | ({"conditions": kept} if kept else {})

@@ -1,7 +1,7 @@
 """Decides what a home node shows of a Pod with ``once``. Pure.
 
 Programs copy that status into Kubernetes, where a Pod never goes back and its end is final. A coordinator gives a node up after
-one lease, when the containers may still run. So its word only raises a doubt, and the home node waits for the fencing time.
+one lease, when the containers may still run. So its report only raises a doubt, and the home node waits for the fencing time.
 """
 
 from veil.agent.plan.spec import GRACE_DEFAULT_S
@@ -26,19 +26,19 @@ def patience_s(pod: Obj, lease_s: float, *, is_doubted: bool = True) -> float:
     return float("inf") if has_data(pod["spec"]) else fenced_s + (0 if is_doubted else UNDOUBTED_MAX_S)
 
 
-def has_begun(shown: Obj) -> bool:
+def has_begun(status: Obj) -> bool:
     """True if an Instance's status says that a container has started."""
-    return bool(shown.get("containers")) or shown.get("phase") in ("Running", "Terminating")
+    return bool(status.get("containers")) or status.get("phase") in ("Running", "Terminating")
 
 
-def doubted(shown: Obj, now_s: float) -> InstanceStatus:
+def doubtful_status(status: Obj, now_s: float) -> InstanceStatus:
     """Returns the status while the node is silent."""
     return InstanceStatus(
-        phase=shown["phase"], reason=reasons.NODE_LOST, message=SILENT, restarts=shown["restarts"], observed_s=int(now_s)
+        phase=status["phase"], reason=reasons.NODE_LOST, message=SILENT, restarts=status["restarts"], observed_s=int(now_s)
     )
 
 
-def failed(shown: Obj, reason: str, why: str, now_s: float) -> InstanceStatus:
-    """Returns the end of a Pod whose node reports none."""
+def failed_status(status: Obj, reason: str, why: str, now_s: float) -> InstanceStatus:
+    """Returns the final status of a Pod whose node has reported no end."""
     message = f"{why}, and it gets no other"
-    return InstanceStatus(phase="Failed", reason=reason, message=message, restarts=shown["restarts"], observed_s=int(now_s))
+    return InstanceStatus(phase="Failed", reason=reason, message=message, restarts=status["restarts"], observed_s=int(now_s))

@@ -61,16 +61,16 @@ def needed_permissions(view: ClusterView, envelope: Envelope, needs: MachineNeed
             continue
         if envelope.steering.leaves_data and node.peer in strangers:
             lenders["its claim", f"{LEAVE_LABEL}.{_owner(view, envelope)}={GIVEN} to VEIL_NODE_LABELS"].add(lender)
-        for permission in () if is_own else _not_offered(needs, node.info.offers if node.info else NodeOffers()):
+        for permission in () if is_own else _missing_offers(needs, node.info.offers if node.info else NodeOffers()):
             lenders[permission].add(lender)
     missing = [
-        f"{asked} needs the permission of {_any_of(names)}: the operator adds {setting} in node.env, and restarts the node"
-        for (asked, setting), names in lenders.items()
+        f"{need} needs the permission of {_any_of(names)}: the operator adds {setting} in node.env, and restarts the node"
+        for (need, setting), names in lenders.items()
     ]
-    return "; ".join([*missing, *_unpublished(needs), *sentences])
+    return "; ".join([*missing, *_unpublished_permissions(needs), *sentences])
 
 
-def _not_offered(needs: MachineNeeds, offers: NodeOffers) -> Iterator[_Permission]:
+def _missing_offers(needs: MachineNeeds, offers: NodeOffers) -> Iterator[_Permission]:
     """Yields what :class:`veil.node.grants.Grants` refuses to other organisations on a node with these offers."""
     for field, is_offered, setting in (
         ("hostNetwork", offers.network, "VEIL_HOST_NETWORK"),
@@ -84,7 +84,7 @@ def _not_offered(needs: MachineNeeds, offers: NodeOffers) -> Iterator[_Permissio
         yield "its hostPort", f"{','.join(map(str, ports))} to VEIL_HOST_PORTS"
 
 
-def _unpublished(needs: MachineNeeds) -> Iterator[str]:
+def _unpublished_permissions(needs: MachineNeeds) -> Iterator[str]:
     """Yields the permissions that the template needs on every node. Only a node's operator knows whether it has given them."""
     for volume, entries, setting in (
         ("hostPath", needs.directories, "VEIL_HOST_PATHS"),

@@ -31,30 +31,30 @@ class PresentReplicas:
 
     def words(self) -> dict[ReplicaKey, tuple[str, str]]:
         """Returns what :meth:`veil.agent.ports.InstanceRunner.words` does."""
-        return {key: said for key, said in self._agent.words().items() if not self._is_outlived(key.object_id)}
+        return {key: details for key, details in self._agent.words().items() if not self._is_outlived(key.object_id)}
 
     async def used(self, objects: Collection[ObjectId]) -> list[Used]:
-        return [one for one in await self._meter.used(objects) if not self._is_outlived(one.key.object_id)]
+        return [use for use in await self._meter.used(objects) if not self._is_outlived(use.key.object_id)]
 
     def logs(self, key: ReplicaKey, options: LogOptions) -> AsyncIterator[bytes]:
-        return self._sessions.logs(self._present(key), options)
+        return self._sessions.logs(self._require_present(key), options)
 
     async def open_exec(self, key: ReplicaKey, container: str, command: Sequence[str], *, tty: bool) -> ExecSession:
-        return await self._sessions.open_exec(self._present(key), container, command, tty=tty)
+        return await self._sessions.open_exec(self._require_present(key), container, command, tty=tty)
 
     async def add_ephemeral(self, key: ReplicaKey, container: Obj) -> None:
-        await self._sessions.add_ephemeral(self._present(key), container)
+        await self._sessions.add_ephemeral(self._require_present(key), container)
 
     async def attach(self, key: ReplicaKey, container: str) -> ExecSession:
-        return await self._sessions.attach(self._present(key), container)
+        return await self._sessions.attach(self._require_present(key), container)
 
     def restart(self, key: ReplicaKey, *, grace_s: float | None = None) -> ExecSession:
-        return self._sessions.restart(self._present(key), grace_s=grace_s)
+        return self._sessions.restart(self._require_present(key), grace_s=grace_s)
 
     async def open_port(self, key: ReplicaKey, port: int) -> ExecSession:
-        return await self._sessions.open_port(self._present(key), port)
+        return await self._sessions.open_port(self._require_present(key), port)
 
-    def _present(self, key: ReplicaKey) -> ReplicaKey:
+    def _require_present(self, key: ReplicaKey) -> ReplicaKey:
         if self._is_outlived(key.object_id):
             raise NotFound("this replica belongs to a deleted namespace of the same name", hint="see `veil get instances`")
         return key

@@ -18,7 +18,7 @@ from veil.errors import WireInvalid
 from veil.manifest.kubernetes.task_pools import is_task
 from veil.manifest.pod_labels import with_given_labels
 from veil.manifest.steering import has_data
-from veil.node.instances.claims import NOWHERE, LocalNode, find_claims, kept_out
+from veil.node.instances.claims import NOWHERE, LocalNode, find_claims, replicas_waiting_for_claims
 from veil.placement.ports import WantedReplica
 from veil.placement.rules.ranking import shard_of
 from veil.placement.winner.fencing import Permit
@@ -53,21 +53,26 @@ def placed_instances(store: ObjectStore) -> list[Obj]:
 
 
 def wanted_replicas(store: ObjectStore, coordinates: Coordinates) -> list[WantedReplica]:
-    """Returns every replica with an Instance object here, of the shards coordinated here, but for those that end."""
-    return [one for one, ends in _replicas(store, coordinates) if not ends]
+    """Returns the replicas of the Instances whose shards this node coordinates, except those that are being deleted."""
+    return [replica for replica, is_ending in _replicas(store, coordinates) if not is_ending]
 
 
 def ending_replicas(store: ObjectStore, coordinates: Coordinates) -> list[ReplicaKey]:
     """Returns the replicas whose objects were deleted and stay until nothing of them runs: their successors wait for that."""
-    return [one.key for one, ends in _replicas(store, coordinates) if ends]
+    return [replica.key for replica, is_ending in _replicas(store, coordinates) if is_ending]
 
 
 def _replicas(store: ObjectStore, coordinates: Coordinates) -> Iterator[tuple[WantedReplica, bool]]:
     shards = store.grouped("Instance", _shard_of)
-    coordinated = (one for shard, sample in shards.samples() if coordinates(object_of(sample)) for one in shards.of(shard))
-    for instance in sorted(coordinated, key=lambda one: (one["metadata"]["namespace"], one["metadata"]["name"])):
-        of, spec, metadata = object_of(instance), instance["spec"], metadata_of(instance)
-        replica = WantedReplica(of, Generation(spec["generation"]), int(spec["replica"]), metadata["namespace"], metadata["name"])
+    coordinated: list[Obj] = []
+    for shard, sample in shards.samples():
+        if coordinates(object_of(sample)):
+            coordinated += shards.of(shard)
+    for instance in sorted(coordinated, key=lambda obj: (obj["metadata"]["namespace"], obj["metadata"]["name"])):
+        workload_id, spec, metadata = object_of(instance), instance["spec"], metadata_of(instance)
+        replica = WantedReplica(
+            workload_id, Generation(spec["generation"]), int(spec["replica"]), metadata["namespace"], metadata["name"]
+        )
         yield replica, "deletionTimestamp" in metadata
 
 
@@ -78,14 +83,14 @@ def _shard_of(instance: Obj) -> Shard | None:
 def drop_foreign_instances(store: ObjectStore, coordinates: Coordinates, is_home: Callable[[ObjectId], bool]) -> None:
     """Forgets Instances that are neither this node's to place nor its users' to see: another node coordinates them now.
 
-    Whether one is to end is that node's affair, too.
+    It also clears the deletion mark of Instances that stay for users to see: only the coordinator decides which of them end.
     """
     is_home = cache(is_home)
     for instance in placed_instances(store):
-        of, metadata = object_of(instance), metadata_of(instance)
-        if not coordinates(of) and not is_home(of):
+        workload_id, metadata = object_of(instance), metadata_of(instance)
+        if not coordinates(workload_id) and not is_home(workload_id):
             store.delete("Instance", metadata["namespace"], metadata["name"])
-        elif not coordinates(of) and "deletionTimestamp" in metadata:
+        elif not coordinates(workload_id) and "deletionTimestamp" in metadata:
             store.put(
                 {**instance, "metadata": {name: value for name, value in metadata.items() if not name.startswith("deletion")}}
             )
@@ -97,23 +102,25 @@ log = logging.getLogger(__name__)
 class BoundTemplates:
     """Reads the template and the resources of each binding once.
 
-    What was read is secret. It is kept for the bindings of the last call alone, of which the agent holds the same objects.
+    Templates are secret, so the cache keeps only those of the last call's bindings, which the agent holds anyway.
     """
 
     def __init__(self) -> None:
-        self._read: dict[tuple[bytes, bytes, str, int], tuple[dict[str, Any], Resources]] = {}
-        """By all that reading depends on."""
+        self._cache: dict[tuple[bytes, bytes, str, int], tuple[dict[str, Any], Resources]] = {}
+        """The decoded templates and resources, by all fields of a binding on which they depend."""
 
-    def of(self, bindings: Iterable[Binding]) -> list[tuple[dict[str, Any], Resources]]:
+    def read(self, bindings: Iterable[Binding]) -> list[tuple[dict[str, Any], Resources]]:
         """Returns the template and the resources of each binding, and forgets those of all others."""
-        body_in = cache(partial(decode, kind=Body, max_bytes=BODY_MAX_BYTES))  # the replicas of a workload have the same bytes
-        resources_in = cache(partial(decode, kind=Resources))
-        before, self._read, found = self._read, {}, []
+        decode_body = cache(
+            partial(decode, kind=Body, max_bytes=BODY_MAX_BYTES)
+        )  # the replicas of a workload have the same bytes
+        decode_resources = cache(partial(decode, kind=Resources))
+        before, self._cache, templates = self._cache, {}, []
         for binding in bindings:
             key = (binding.template, binding.resources, binding.workload, binding.replica)
-            self._read[key] = before.get(key) or (template_of(binding, body_in), resources_in(binding.resources))
-            found.append(self._read[key])
-        return found
+            self._cache[key] = before.get(key) or (template_of(binding, decode_body), decode_resources(binding.resources))
+            templates.append(self._cache[key])
+        return templates
 
 
 def desired_instances(
@@ -133,10 +140,12 @@ def desired_instances(
     """
     desired: dict[ReplicaKey, DesiredInstance] = {}
     readable = [binding for binding in bindings if binding.state != "reserved" or binding.template]
-    read = list(zip(readable, (templates or BoundTemplates()).of(readable), strict=True))
+    decoded = list(zip(readable, (templates or BoundTemplates()).read(readable), strict=True))
     to_run = {binding.key for binding in readable if _is_to_run(binding, projection, caught_up=caught_up)}
-    waiting = kept_out([(binding, template) for binding, (template, _) in read], to_run, node)
-    for binding, (template, resources) in (one for one in read if one[0].key in to_run):
+    waiting = replicas_waiting_for_claims([(binding, template) for binding, (template, _) in decoded], to_run, node)
+    for binding, (template, resources) in decoded:
+        if binding.key not in to_run:
+            continue
         claims = find_claims(binding, template, projection, node)
         key, row = binding.key, projection.object(KINDS["Workload"], binding.object_id)
         envelope = envelope_of(row) if row is not None and row.envelope else None
@@ -176,10 +185,10 @@ def _is_to_run(binding: Binding, projection: Projection, *, caught_up: bool) -> 
     return not caught_up or (row is not None and not row.deleting and not owner_has_departed(projection, binding.object_id))
 
 
-def template_of(binding: Binding, body_in: Callable[[bytes], Body]) -> dict[str, Any]:
+def template_of(binding: Binding, decode_body: Callable[[bytes], Body]) -> dict[str, Any]:
     """Returns the binding's template; empty if the owner published none, and the agent then says that it cannot be run."""
     try:
-        spec = body_in(binding.template).spec
+        spec = decode_body(binding.template).spec
         own = with_given_labels(spec["template"], binding.workload, binding.key.replica)
         template = by_digest(in_place(own, spec.get("objects") or {}), spec.get("images") or {})
     except (WireInvalid, KeyError, TypeError, ValueError, AttributeError) as error:

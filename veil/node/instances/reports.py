@@ -3,8 +3,8 @@
 On the coordinator an Instance object exists because the controllers made it; on a home node it appears with the first report.
 Both show the same status. The workload's status is computed here from its Instances, by one pure function.
 
-A node that others coordinate through may hear of much that it does not show: stand-ins do. What a home node shows is what it
-hears, so silence is not taken for the last word: after a lease nothing is called running any more.
+A stand-in also hears of replicas that it does not show. A home node knows only what it hears, so it stops showing a replica as
+running after a whole lease without a report.
 """
 
 import logging
@@ -21,7 +21,7 @@ from veil.manifest.kubernetes.pods import is_bare
 from veil.manifest.kubernetes.task_pools import is_task
 from veil.manifest.values.conditions import StatusCondition, new_condition
 from veil.node.instances import once
-from veil.node.instances.containers import container_status, still_true
+from veil.node.instances.containers import carry_over_containers, container_status
 from veil.node.instances.events import USUAL, InstanceEvents
 from veil.node.instances.holders import Holders
 from veil.node.instances.location import leaf_of, replica_of
@@ -53,7 +53,7 @@ from veil.wire.steering import SHORT_PLACE_CHARS
 log = logging.getLogger(__name__)
 
 SILENT_RENEWALS = 3
-"""A replica that is not asked for may miss so many renewals before it is left out: while it ends, its winner says so."""
+"""How many renewals an unwanted replica may miss before its Instance is dropped. Its winner reports it while it ends."""
 
 SHOWS_S = 5.0
 """How often the node asks for every workload whether it shows its Instances: no event reports a change of that."""
@@ -61,15 +61,17 @@ SHOWS_S = 5.0
 EARLY_MAX = 4096
 """How many reasons are kept whose workloads have not arrived here. The oldest goes first."""
 
-Said = tuple[InstanceStatus, AnyBound | None]
+LastReport = tuple[InstanceStatus, AnyBound | None]
 
 LOST = "its node has not reported for a whole lease; if the node is gone, a replica that may run twice is placed again"
 REVOKED = "its node lacks the proof that it holds the replica, or is outside the organisations that may run it"
 
 
 class InstanceReports:
-    """Implements placement's ReportPort over the object store. ``shows``: whether Instances of a workload are kept here; of
-    others this node does not know how they fare."""
+    """Implements placement's ReportPort over the object store.
+
+    ``shows`` says whether this node keeps a workload's Instances. It does not know the status of other workloads.
+    """
 
     def __init__(
         self,
@@ -77,8 +79,8 @@ class InstanceReports:
         projection: Projection,
         clock: Clock,
         *,
-        shows: Callable[[ObjectId], bool] = lambda of: True,
-        is_home: Callable[[ObjectId], bool] = lambda of: True,
+        shows: Callable[[ObjectId], bool] = lambda workload_id: True,
+        is_home: Callable[[ObjectId], bool] = lambda workload_id: True,
         settings: PlacementSettings = LAN,
     ) -> None:
         self._store = store
@@ -93,83 +95,83 @@ class InstanceReports:
         self._lease_s = settings.lease_s
         self._silent_s = SILENT_RENEWALS * settings.renew_s
         self._heard_s: dict[tuple[str, str], float] = {}
-        self._said: dict[ObjectId, dict[tuple[int, int], Said]] = {}
+        self._last_reports: dict[ObjectId, dict[tuple[int, int], LastReport]] = {}
         self.holders = Holders(self._silent_s)
         self._details: dict[ReplicaKey, StatusDetails] = {}
-        """What came with the last status. Nodes of 0.8.0 send none, and are asked for their words and containers."""
-        self._words: dict[ReplicaKey, tuple[str, str]] = {}
-        """Holds each reason with the winner's words, which serve as its message on nodes that may read them."""
-        self._computed: dict[tuple[str, str], list[str]] = {}
+        """The details that came with each last status. Nodes of 0.8.0 send none, and are asked for them."""
+        self._failure_details: dict[ReplicaKey, tuple[str, str]] = {}
+        """Holds each reason with the winner's error text, which serves as its message on nodes that may read it."""
+        self._status_inputs: dict[tuple[str, str], list[str]] = {}
         """Holds for each workload's last status its kind, how many Instances had been ready for long enough, and
         the versions of the workload and its Instances."""
-        self._due = {_key(one) for one in store.list("Workload")}
+        self._due = {_full_name(workload) for workload in store.list("Workload")}
         """The workloads whose status may have changed."""
-        self._early: dict[ReplicaKey, tuple[InstanceStatus, float]] = {}
+        self._early_reports: dict[ReplicaKey, tuple[InstanceStatus, float]] = {}
         """Holds reasons that came before their workload, each with its time: they show as soon as it is here."""
         self._due_namespaces: set[str] = set()
         for kind in ("Namespace", "Workload", "Instance"):
-            store.subscribe(kind, self._changed)
+            store.subscribe(kind, self._on_store_event)
         self.is_writing_status = False
         """True while a workload's status is stored: that change is no reason to compute it again."""
         self.events = InstanceEvents(store, clock)
         self.on_unshown: Callable[[ReplicaKey, InstanceStatus], None] = lambda key, status: None
-        """Is told what is said of a replica that has no Instance here, such as a place of a pool."""
+        """Is called with the status of a replica that has no Instance here, such as a place of a pool."""
 
     def report(
-        self, wanted: ObjectId, generation: Generation, replica: int, status: InstanceStatus, bound: AnyBound | None = None
+        self, workload_id: ObjectId, generation: Generation, replica: int, status: InstanceStatus, bound: AnyBound | None = None
     ) -> None:
         """Shows a status that makes no node a holder: a coordinator's, or with ``bound`` a home node's copy for a viewer."""
-        self._report(ReplicaKey(wanted, generation, replica), status, bound, None)
+        self._report(ReplicaKey(workload_id, generation, replica), status, bound, None)
 
     def report_held(self, holder: Holder, status: InstanceStatus, details: StatusDetails | None = None) -> None:
         """Shows a holder's status."""
         key = holder.key
         self._report(key, status, holder.bound, details)
-        _, bound = self._said.get(key.object_id, {}).get(key[1:], (None, None))
+        _, bound = self._last_reports.get(key.object_id, {}).get(key[1:], (None, None))
         if bound is not None and bound.leaf == holder.bound.leaf:
             self.holders.put(holder, status)
         else:
             self._details.pop(key, None)
 
     def unheld(self, key: ReplicaKey, *, is_revoked: bool) -> None:
-        """Gives the replica's node nothing more. One whose claim is revoked is not shown either, unless its work has ended."""
+        """Removes the replica's holder. If its claim is revoked, the Instance shows as lost, unless its work has ended."""
         self.holders.remove(key)
-        live = self._find(*key) if is_revoked else None
-        if live is None or not leaf_of(live) or observed_of(live).has_ended:
+        instance = self._find(*key) if is_revoked else None
+        if instance is None or not leaf_of(instance) or observed_of(instance).has_ended:
             return
-        if self._once_pod(live) is not None:
-            self._show_on_node(live, replace(once.doubted(live["status"], self._clock.now_s()), message=REVOKED))
+        if self._once_pod(instance) is not None:
+            self._show_on_node(instance, replace(once.doubtful_status(instance["status"], self._clock.now_s()), message=REVOKED))
         else:
-            self._show_lost(live, key.object_id, REVOKED)
+            self._show_lost(instance, key.object_id, REVOKED)
 
     def shown_leaves(self) -> dict[ReplicaKey, Digest]:
-        shown = filter(leaf_of, placed_instances(self._store))
-        return {replica_of(instance): Digest(bytes.fromhex(leaf_of(instance))) for instance in shown}
+        placed = filter(leaf_of, placed_instances(self._store))
+        return {replica_of(instance): Digest(bytes.fromhex(leaf_of(instance))) for instance in placed}
 
     def _report(self, key: ReplicaKey, status: InstanceStatus, bound: AnyBound | None, details: StatusDetails | None) -> None:
-        """Of an unknown workload, only the reason why a replica waits is kept for later."""
-        (wanted, generation, replica), details_before = key, self._details.pop(key, None)
-        self._early.pop(key, None)
+        """Shows a status. If the workload is not here yet, only the status of a replica without a node is kept for later."""
+        (workload_id, generation, replica), details_before = key, self._details.pop(key, None)
+        self._early_reports.pop(key, None)
         if details is not None:
             self._details[key] = details
-        live = self._find(wanted, generation, replica)
-        if live is None:
-            live = self._create(wanted, generation, replica) if self._shows(wanted) else None
-        elif self._said.get(wanted, {}).get((generation, replica)) == (status, bound) and details == details_before:
-            self._heard_s[_key(live)] = self._clock.monotonic_s()
+        instance = self._find(workload_id, generation, replica)
+        if instance is None:
+            instance = self._create(workload_id, generation, replica) if self._shows(workload_id) else None
+        elif self._last_reports.get(workload_id, {}).get((generation, replica)) == (status, bound) and details == details_before:
+            self._heard_s[_full_name(instance)] = self._clock.monotonic_s()
             return
-        if live is not None and self._once_pod(live) is not None:
-            self._report_once(live, key, status, bound)
-        elif live is not None and is_of_once(live) and observed_of(live).has_ended and self._is_home(wanted):
+        if instance is not None and self._once_pod(instance) is not None:
+            self._report_once(instance, key, status, bound)
+        elif instance is not None and is_of_once(instance) and observed_of(instance).has_ended and self._is_home(workload_id):
             return  # its Pod is gone, and watches have yet to hear how it ended
-        elif live is not None:
-            self._heard_s[_key(live)] = self._clock.monotonic_s()
-            self._show(live, wanted, status, bound)
+        elif instance is not None:
+            self._heard_s[_full_name(instance)] = self._clock.monotonic_s()
+            self._show(instance, workload_id, status, bound)
         else:
-            if bound is None and not self._has_arrived(wanted):
-                self._early[key] = status, self._clock.monotonic_s()
-                if len(self._early) > EARLY_MAX:
-                    del self._early[next(iter(self._early))]
+            if bound is None and not self._has_arrived(workload_id):
+                self._early_reports[key] = status, self._clock.monotonic_s()
+                if len(self._early_reports) > EARLY_MAX:
+                    del self._early_reports[next(iter(self._early_reports))]
             self.on_unshown(key, status)
 
     def _once_pod(self, instance: Obj) -> Obj | None:
@@ -179,183 +181,204 @@ class InstanceReports:
         pod = self._store.find("Workload", instance["metadata"]["namespace"], instance["spec"]["workload"])
         return pod if pod and is_once(pod) and desired_of(pod).generation == instance["spec"]["generation"] else None
 
-    def _report_once(self, live: Obj, key: ReplicaKey, status: InstanceStatus, bound: AnyBound | None) -> None:
-        shown, of, now_s = live.get("status") or {}, key.object_id, self._clock.monotonic_s()
-        if observed_of(live).has_ended:
+    def _report_once(self, instance: Obj, key: ReplicaKey, status: InstanceStatus, bound: AnyBound | None) -> None:
+        current, workload_id, now_s = instance.get("status") or {}, key.object_id, self._clock.monotonic_s()
+        if observed_of(instance).has_ended:
             return
-        if bound is None and "peer" in shown:
+        if bound is None and "peer" in current:
             if status.phase == "Succeeded":
-                self._show_on_node(live, status)
-            elif status.reason != LISTENING and now_s - self._heard_s.get(_key(live), now_s) > self._silent_s:
-                self._show_on_node(live, once.doubted(shown, self._clock.now_s()))
+                self._show_on_node(instance, status)
+            elif status.reason != LISTENING and now_s - self._heard_s.get(_full_name(instance), now_s) > self._silent_s:
+                self._show_on_node(instance, once.doubtful_status(current, self._clock.now_s()))
         else:
-            self._heard_s[_key(live)] = now_s
+            self._heard_s[_full_name(instance)] = now_s
             if bound is not None and not status.waits:
-                if "peer" not in shown:
-                    self._show(live, of, InstanceStatus(phase="Pending", reason=STARTING), bound)
+                if "peer" not in current:
+                    self._show(instance, workload_id, InstanceStatus(phase="Pending", reason=STARTING), bound)
                 if key in self._details:
-                    self._show(self._find(*key) or live, of, status, bound)
+                    self._show(self._find(*key) or instance, workload_id, status, bound)
                     return
-                self._note(of, key[1:], (status, bound))
+                self._remember_report(workload_id, key[1:], (status, bound))
                 self.incomplete.add(key)
                 self.on_incomplete()
-            elif not once.has_begun(shown):  # a node that has restarted says Pending at first
-                self._show(live, of, status, bound)
+            elif not once.has_begun(current):  # a node that has restarted says Pending at first
+                self._show(instance, workload_id, status, bound)
 
     def complete(self, key: ReplicaKey, asked: InstanceStatus, containers: Iterable[ContainerReport]) -> None:
         """Shows an incomplete status with the containers that its node reported after it, unless a newer one has come."""
-        status, bound = self._said.get(key.object_id, {}).get(key[1:], (None, None))
-        if status == asked and (live := self._find(*key)) is not None:
-            self._show(live, key.object_id, asked, bound, list(map(container_status, containers)))
+        status, bound = self._last_reports.get(key.object_id, {}).get(key[1:], (None, None))
+        if status == asked and (instance := self._find(*key)) is not None:
+            self._show(instance, key.object_id, asked, bound, list(map(container_status, containers)))
 
-    def _release_once(self, live: Obj) -> None:
-        """Its node has given it up. Only a Pod that never began gets another one."""
-        shown, now_s = live.get("status") or {}, self._clock.now_s()
-        if once.has_begun(shown):
-            self._show_on_node(live, once.failed(shown, EVICTED, "its node has ended it", now_s))
+    def _release_once(self, instance: Obj) -> None:
+        """Handles a Pod with ``once`` that its node has given up. It gets another node only if it never started."""
+        current, now_s = instance.get("status") or {}, self._clock.now_s()
+        if once.has_begun(current):
+            self._show_on_node(instance, once.failed_status(current, EVICTED, "its node has ended it", now_s))
         else:
-            self._show(live, object_of(live), InstanceStatus(phase="Pending", reason=PLACING, observed_s=int(now_s)), None)
+            self._show(
+                instance, object_of(instance), InstanceStatus(phase="Pending", reason=PLACING, observed_s=int(now_s)), None
+            )
 
-    def _show_on_node(self, live: Obj, status: InstanceStatus) -> None:
+    def _show_on_node(self, instance: Obj, status: InstanceStatus) -> None:
         """Shows a status that the Pod's node has not sent. The Pod stays on that node."""
-        before = live["status"]
-        shown = before | plain_status(status, before) | {"containers": still_true(before.get("containers", []), status)}
+        before = instance["status"]
+        after = (
+            before | plain_status(status, before) | {"containers": carry_over_containers(before.get("containers", []), status)}
+        )
         _, ready = instance_conditions(status, "", before["conditions"], self._clock.now_s())
-        shown["conditions"] = [ready if one["type"] == "Ready" else one for one in before["conditions"]]
+        after["conditions"] = [ready if condition["type"] == "Ready" else condition for condition in before["conditions"]]
         with self._store.batch(hurried=False):
-            self.events.changed(self._store.put(live | {"status": shown}), before, shown)
-        self._note(object_of(live), (live["spec"]["generation"], live["spec"]["replica"]), (status, None))
+            self.events.note_change(self._store.put(instance | {"status": after}), before, after)
+        self._remember_report(object_of(instance), (instance["spec"]["generation"], instance["spec"]["replica"]), (status, None))
 
-    def _lose_once(self, live: Obj, pod: Obj, silent_s: float) -> None:
-        shown = live.get("status") or {}
-        is_running = "peer" in shown and not observed_of(live).has_ended
-        if is_running and silent_s > once.patience_s(pod, self._lease_s, is_doubted=shown["reason"] == NODE_LOST):
-            self._show_on_node(live, once.failed(shown, NODE_LOST, once.SILENT, self._clock.now_s()))
+    def _lose_once(self, instance: Obj, pod: Obj, silent_s: float) -> None:
+        current = instance.get("status") or {}
+        is_running = "peer" in current and not observed_of(instance).has_ended
+        if is_running and silent_s > once.patience_s(pod, self._lease_s, is_doubted=current["reason"] == NODE_LOST):
+            self._show_on_node(instance, once.failed_status(current, NODE_LOST, once.SILENT, self._clock.now_s()))
 
-    def _has_arrived(self, of: ObjectId) -> bool:
-        found = self._workload(of)
-        return found is not None and self._store.find("Workload", found[1].namespace, found[1].name) is not None
+    def _has_arrived(self, workload_id: ObjectId) -> bool:
+        envelope = self._workload_envelope(workload_id)
+        return envelope is not None and self._store.find("Workload", envelope.namespace, envelope.name) is not None
 
     def _show_early(self) -> None:
         """Shows the early reasons whose workloads have arrived, and forgets those that are older than a lease."""
         oldest_s = self._clock.monotonic_s() - self._lease_s
-        for key, (status, heard_s) in list(self._early.items()):
+        for key, (status, heard_s) in list(self._early_reports.items()):
             if heard_s < oldest_s:
-                del self._early[key]
+                del self._early_reports[key]
             elif self._has_arrived(key.object_id):
-                del self._early[key]
+                del self._early_reports[key]
                 if self._shows(key.object_id) and self._is_asked_for(key.object_id, key._asdict()):
                     self.report(*key, status)
 
     def _show(
-        self, live: Obj, of: ObjectId, status: InstanceStatus, bound: AnyBound | None, containers: list[Obj] | None = None
+        self,
+        instance: Obj,
+        workload_id: ObjectId,
+        status: InstanceStatus,
+        bound: AnyBound | None,
+        containers: list[Obj] | None = None,
     ) -> None:
-        before, spec = live.get("status", {}), live["spec"]
-        known = live["metadata"].get("annotations") or {}
-        if bound is not None and (changes := heard(known, bound.leaf.peer.hex()[-SHORT_PLACE_CHARS:], status)):
-            live = {**live, "metadata": {**live["metadata"], "annotations": changed(known, changes)}}
-        key = _replica(of, (spec["generation"], spec["replica"]))
-        in_full = self._in_full(key, status) if bound is not None else self._with_permissions(live, key, status)
+        before, spec = instance.get("status", {}), instance["spec"]
+        annotations = instance["metadata"].get("annotations") or {}
+        if bound is not None and (changes := heard(annotations, bound.leaf.peer.hex()[-SHORT_PLACE_CHARS:], status)):
+            instance = {**instance, "metadata": {**instance["metadata"], "annotations": changed(annotations, changes)}}
+        key = _replica_key(workload_id, (spec["generation"], spec["replica"]))
+        full_status = self._with_full_message(key, status) if bound is not None else self._with_permissions(instance, key, status)
         if bound is not None and status.has_begun and key in self._details:
             containers = list(map(container_status, self._details[key].containers))
         with self._store.batch(hurried=False):
             reported = {"containers": containers} if containers else {}
-            shown = self._store.put({**live, "status": self._status(in_full, bound, before) | reported})
-            self.events.changed(shown, before, shown["status"])
-        self._note(of, (spec["generation"], spec["replica"]), (status, bound))
+            stored = self._store.put({**instance, "status": self._build_status(full_status, bound, before) | reported})
+            self.events.note_change(stored, before, stored["status"])
+        self._remember_report(workload_id, (spec["generation"], spec["replica"]), (status, bound))
 
     def _with_permissions(self, instance: Obj, key: ReplicaKey, status: InstanceStatus) -> InstanceStatus:
         workload = self._store.find("Workload", instance["metadata"]["namespace"], instance["spec"]["workload"])
         return status if workload is None else with_permissions(self._view, key, workload, status)
 
     def check_permissions(self) -> None:
-        """Shows anew the waiting replicas whose permissions have changed: their coordinator's reason stays the same."""
-        for of, replicas in list(self._said.items()):
+        """Updates the waiting replicas whose needed permissions have changed, since their coordinator's reason stays the same."""
+        for workload_id, replicas in list(self._last_reports.items()):
             for numbers, (status, bound) in list(replicas.items()):
                 if bound is not None or status.reason not in LIKE_FULL:
                     continue
-                live = self._find(*(key := _replica(of, numbers)))
-                if live and self._with_permissions(live, key, status).message != live.get("status", {}).get("message"):
-                    self._show(live, of, status, None)
+                instance = self._find(*(key := _replica_key(workload_id, numbers)))
+                if instance and self._with_permissions(instance, key, status).message != instance.get("status", {}).get(
+                    "message"
+                ):
+                    self._show(instance, workload_id, status, None)
 
-    def _note(self, of: ObjectId, one: tuple[int, int], said: Said | None) -> None:
-        """Notes what was said of a replica; None forgets it."""
-        self.incomplete.discard(key := _replica(of, one))
-        replicas = self._said.setdefault(of, {})
-        replicas.pop(one, None)
-        if said is not None:
-            replicas[one] = said
+    def _remember_report(self, workload_id: ObjectId, numbers: tuple[int, int], report: LastReport | None) -> None:
+        """Remembers the last report of the replica with this generation and number; None forgets it."""
+        self.incomplete.discard(key := _replica_key(workload_id, numbers))
+        replicas = self._last_reports.setdefault(workload_id, {})
+        replicas.pop(numbers, None)
+        if report is not None:
+            replicas[numbers] = report
         elif not replicas:
-            del self._said[of]
-        if said is None or said[1] is None:
+            del self._last_reports[workload_id]
+        if report is None or report[1] is None:
             self.holders.remove(key)
             self._details.pop(key, None)
 
-    def note_task(self, run: Obj, is_there: bool) -> None:
+    def note_task(self, run: Obj, exists: bool) -> None:
         """Notes that the Instance of a task was written or removed. Only what goes wrong with it becomes an Event."""
-        self.holders.note_task(run, is_there)
+        self.holders.note_task(run, exists)
         status = run["status"]
-        if is_there and status["reason"] and status["reason"] not in USUAL and not observed_of(run).has_ended:
+        if exists and status["reason"] and status["reason"] not in USUAL and not observed_of(run).has_ended:
             self.events.note(run, status["reason"], status["message"], status.get("node", ""), usual=False)
 
-    def said_of(self, wanted: ObjectId) -> dict[tuple[int, int], Said]:
-        """Returns what was last said of each replica that is shown, by generation and number."""
-        said = self._said.get(wanted, {})
-        return {one: (self._in_full(_replica(wanted, one), status), bound) for one, (status, bound) in said.items()}
-
-    def troubled(self) -> dict[ReplicaKey, tuple[PeerId, InstanceStatus]]:
-        """Returns the replicas without details that do not run as they should, and their nodes."""
-        return self._placed(lambda status: bool(status.reason) and not status.ready and status.reason not in USUAL)
-
-    def explain(self, key: ReplicaKey, reason: str, words: str) -> None:
-        """Shows ``words`` for as long as ``reason`` is what its winner says."""
-        before, self._words[key] = self._words.get(key), (reason, words)
-        status, bound = self._said.get(key.object_id, {}).get((key.generation, key.replica), (None, None))
-        live = self._find(*key)
-        if live is None or status is None or status.reason != reason or before == (reason, words) or key in self.incomplete:
-            return
-        if words != live.get("status", {}).get("message"):
-            self._show(live, key.object_id, status, bound)
-            self.events.note(live, reason, words, live.get("status", {}).get("node", ""), usual=False)
-
-    def begun(self) -> dict[ReplicaKey, tuple[PeerId, InstanceStatus]]:
-        """Returns the replicas without details of which a container has started, and their nodes."""
-        return self._placed(lambda status: status.has_begun)
-
-    def _placed(self, chosen: Callable[[InstanceStatus], bool]) -> dict[ReplicaKey, tuple[PeerId, InstanceStatus]]:
+    def last_reports_of(self, workload_id: ObjectId) -> dict[tuple[int, int], LastReport]:
+        """Returns the last report of each replica that is shown, by generation and number."""
+        reports = self._last_reports.get(workload_id, {})
         return {
-            _replica(of, one): (PeerId(bound.leaf.peer), status)
-            for of, said in self._said.items()
-            for one, (status, bound) in said.items()
-            if bound is not None and chosen(status) and _replica(of, one) not in self._details
+            numbers: (self._with_full_message(_replica_key(workload_id, numbers), status), bound)
+            for numbers, (status, bound) in reports.items()
         }
 
-    def show_containers(self, key: ReplicaKey, peer: PeerId, containers: Iterable[ContainerReport]) -> None:
-        """Shows what ``peer`` has reported of a replica's containers, unless that has moved or begun anew meanwhile."""
-        status, bound = self._said.get(key.object_id, {}).get((key.generation, key.replica), (None, None))
-        live = self._find(*key)
-        if live is None or status is None or bound is None or bound.leaf.peer != peer or not status.has_begun:
-            return
-        before = live.get("status", {})
-        with self._store.batch(hurried=False):
-            shown = self._store.put({**live, "status": {**before, "containers": list(map(container_status, containers))}})
-            self.events.changed(shown, before, shown["status"])
+    def failing_replicas(self) -> dict[ReplicaKey, tuple[PeerId, InstanceStatus]]:
+        """Returns the replicas without details that do not run as they should, and their nodes."""
+        return self._placed_without_details(
+            lambda status: bool(status.reason) and not status.ready and status.reason not in USUAL
+        )
 
-    def _in_full(self, key: ReplicaKey, status: InstanceStatus) -> InstanceStatus:
+    def explain(self, key: ReplicaKey, reason: str, words: str) -> None:
+        """Shows the error text ``words`` as the replica's message, for as long as its winner reports ``reason``."""
+        before, self._failure_details[key] = self._failure_details.get(key), (reason, words)
+        status, bound = self._last_reports.get(key.object_id, {}).get((key.generation, key.replica), (None, None))
+        instance = self._find(*key)
+        if instance is None or status is None or status.reason != reason or before == (reason, words) or key in self.incomplete:
+            return
+        if words != instance.get("status", {}).get("message"):
+            self._show(instance, key.object_id, status, bound)
+            self.events.note(instance, reason, words, instance.get("status", {}).get("node", ""), usual=False)
+
+    def started_replicas(self) -> dict[ReplicaKey, tuple[PeerId, InstanceStatus]]:
+        """Returns the replicas without details of which a container has started, and their nodes."""
+        return self._placed_without_details(lambda status: status.has_begun)
+
+    def _placed_without_details(
+        self, matches: Callable[[InstanceStatus], bool]
+    ) -> dict[ReplicaKey, tuple[PeerId, InstanceStatus]]:
+        placed = {}
+        for workload_id, reports in self._last_reports.items():
+            for numbers, (status, bound) in reports.items():
+                if bound is None or not matches(status):
+                    continue
+                key = _replica_key(workload_id, numbers)
+                if key not in self._details:
+                    placed[key] = PeerId(bound.leaf.peer), status
+        return placed
+
+    def show_containers(self, key: ReplicaKey, peer: PeerId, containers: Iterable[ContainerReport]) -> None:
+        """Shows what ``peer`` has reported of a replica's containers, unless the replica has moved or restarted meanwhile."""
+        status, bound = self._last_reports.get(key.object_id, {}).get((key.generation, key.replica), (None, None))
+        instance = self._find(*key)
+        if instance is None or status is None or bound is None or bound.leaf.peer != peer or not status.has_begun:
+            return
+        before = instance.get("status", {})
+        with self._store.batch(hurried=False):
+            stored = self._store.put({**instance, "status": {**before, "containers": list(map(container_status, containers))}})
+            self.events.note_change(stored, before, stored["status"])
+
+    def _with_full_message(self, key: ReplicaKey, status: InstanceStatus) -> InstanceStatus:
         if key in self._details:
             return replace(status, message=self._details[key].message or status.message)
-        reason, words = self._words.get(key, ("", ""))
+        reason, words = self._failure_details.get(key, ("", ""))
         return replace(status, message=words) if reason and reason == status.reason else status
 
-    def gone(self, wanted: ObjectId, generation: Generation, replica: int) -> None:
-        """The replica's container is no more, and it is not wanted again."""
-        self._words.pop(ReplicaKey(wanted, generation, replica), None)
-        self._note(wanted, (generation, replica), None)
-        live = self._find(wanted, generation, replica)
-        if live is not None and (self._once_pod(live) is None or "deletionTimestamp" in live["metadata"]):
-            self._store.delete("Instance", *_key(live))
-        elif live is not None and not observed_of(live).has_ended:
-            self._release_once(live)
+    def gone(self, workload_id: ObjectId, generation: Generation, replica: int) -> None:
+        """Forgets a replica whose containers are gone, and that is not wanted again."""
+        self._failure_details.pop(ReplicaKey(workload_id, generation, replica), None)
+        self._remember_report(workload_id, (generation, replica), None)
+        instance = self._find(workload_id, generation, replica)
+        if instance is not None and (self._once_pod(instance) is None or "deletionTimestamp" in instance["metadata"]):
+            self._store.delete("Instance", *_full_name(instance))
+        elif instance is not None and not observed_of(instance).has_ended:
+            self._release_once(instance)
 
     def drop_unheard(
         self,
@@ -363,91 +386,110 @@ class InstanceReports:
         hears: Callable[[ObjectId], bool],
         viewed: Callable[[ReplicaKey], bool] = lambda key: False,
     ) -> None:
-        """Drops replicas of other coordinators that no node asks for or reports, and shows none as running that
-        was silent for a lease. ``hears``: whether winners renew here. What was shown before this node started has a few
-        renewals to be heard in. ``viewed``: whether a home node lists it for this viewer, which hears only of changes."""
-        now_s, known = self._clock.monotonic_s(), {}
-        unshown = {(of, one) for of, said in self._said.items() for one in said}
+        """Drops silent replicas that no workload asks for, and shows others as lost after a lease of silence.
+
+        ``hears`` says whether a workload's winners renew here. ``viewed`` says whether a home node lists the replica for this
+        viewer, which hears only of changes. An Instance from before this node's start gets a few renewals to be heard in.
+        """
+        now_s, heard_s = self._clock.monotonic_s(), {}
+        unshown = {(workload_id, numbers) for workload_id, reports in self._last_reports.items() for numbers in reports}
         unplaced: set[ObjectId] = set()
         for obj in placed_instances(self._store):
-            of, key = object_of(obj), _key(obj)
-            known[key] = self._heard_s.get(key, now_s + self._silent_s - self._lease_s)
-            unshown.discard((of, one := (obj["spec"]["generation"], obj["spec"]["replica"])))
+            workload_id, key = object_of(obj), _full_name(obj)
+            heard_s[key] = self._heard_s.get(key, now_s + self._silent_s - self._lease_s)
+            numbers = obj["spec"]["generation"], obj["spec"]["replica"]
+            unshown.discard((workload_id, numbers))
             if (pod := self._once_pod(obj)) is not None:
-                self._lose_once(obj, pod, now_s - known[key])
+                self._lose_once(obj, pod, now_s - heard_s[key])
                 continue
-            silent_s = now_s - known[key]
-            if coordinates(of):
-                if silent_s > self._lease_s and self._is_stranded(of, obj):
-                    self._show_lost(obj, of)
-            elif silent_s > self._silent_s and not self._is_asked_for(of, obj["spec"]) and not viewed(_replica(of, one)):
+            silent_s = now_s - heard_s[key]
+            if coordinates(workload_id):
+                if silent_s > self._lease_s and self._is_stranded(workload_id, obj):
+                    self._show_lost(obj, workload_id)
+            elif (
+                silent_s > self._silent_s
+                and not self._is_asked_for(workload_id, obj["spec"])
+                and not viewed(_replica_key(workload_id, numbers))
+            ):
                 self._store.delete("Instance", *key)
-                self._note(of, one, None)
-            elif silent_s > self._lease_s and hears(of) and "placement" in obj.get("status", {}) and not self._is_final(of, obj):
-                self._show_lost(obj, of)
-            elif silent_s > self._silent_s and "placement" not in obj.get("status", {}) and hears(of):
-                unplaced.add(of)
-        for of in unplaced:
-            self._drop_surplus(of)
-        for of, one in unshown:
-            self._note(of, one, None)
-        self._heard_s = known
-        self._words = {key: words for key, words in self._words.items() if key[1:] in self._said.get(key.object_id, {})}
+                self._remember_report(workload_id, numbers, None)
+            elif (
+                silent_s > self._lease_s
+                and hears(workload_id)
+                and "placement" in obj.get("status", {})
+                and not self._is_final(workload_id, obj)
+            ):
+                self._show_lost(obj, workload_id)
+            elif silent_s > self._silent_s and "placement" not in obj.get("status", {}) and hears(workload_id):
+                unplaced.add(workload_id)
+        for workload_id in unplaced:
+            self._drop_surplus(workload_id)
+        for workload_id, numbers in unshown:
+            self._remember_report(workload_id, numbers, None)
+        self._heard_s = heard_s
+        self._failure_details = {
+            key: words for key, words in self._failure_details.items() if key[1:] in self._last_reports.get(key.object_id, {})
+        }
 
-    def _show_lost(self, live: Obj, of: ObjectId, message: str = LOST) -> None:
+    def _show_lost(self, instance: Obj, workload_id: ObjectId, message: str = LOST) -> None:
         lost = InstanceStatus(phase="Pending", reason=NODE_LOST, message=message, observed_s=int(self._clock.now_s()))
-        self._show(live, of, lost, None)
+        self._show(instance, workload_id, lost, None)
 
-    def _is_stranded(self, of: ObjectId, instance: Obj) -> bool:
+    def _is_stranded(self, workload_id: ObjectId, instance: Obj) -> bool:
         """True if its node has ended it unasked, and no round places it again. The controller leaves what is Terminating."""
         is_ending = instance.get("status", {}).get("phase") == TERMINATING and "deletionTimestamp" not in instance["metadata"]
-        return is_ending and not self._is_asked_for(of, instance["spec"])
+        return is_ending and not self._is_asked_for(workload_id, instance["spec"])
 
-    def _is_final(self, of: ObjectId, instance: Obj) -> bool:
+    def _is_final(self, workload_id: ObjectId, instance: Obj) -> bool:
         """True for an end that no other run can follow."""
-        found = self._workload(of) if observed_of(instance).has_ended else None
-        return found is not None and found[1].steering.once
+        envelope = self._workload_envelope(workload_id) if observed_of(instance).has_ended else None
+        return envelope is not None and envelope.steering.once
 
-    def _drop_surplus(self, of: ObjectId) -> None:
-        """Drops the replicas without a node in whose stead higher numbers run. The controller removes them without a report."""
-        found = self._workload(of)
-        if found is None or (workload := self._store.find("Workload", found[1].namespace, found[1].name)) is None:
+    def _drop_surplus(self, workload_id: ObjectId) -> None:
+        """Drops unplaced replicas that higher numbers have replaced. The controller removes them without a report."""
+        envelope = self._workload_envelope(workload_id)
+        if envelope is None or (workload := self._store.find("Workload", envelope.namespace, envelope.name)) is None:
             return
-        desired, there = desired_of(workload), map(observed_of, instances_of(self._store, of))
-        alive = [one for one in there if one.generation == desired.generation and one.phase != TERMINATING]
-        for one in surplus_of(desired, alive):
-            if not one.is_placed and one.replica < desired.replicas:
-                self.gone(of, Generation(one.generation), one.replica)
+        desired, instances = desired_of(workload), map(observed_of, instances_of(self._store, workload_id))
+        alive = [
+            observed for observed in instances if observed.generation == desired.generation and observed.phase != TERMINATING
+        ]
+        for observed in surplus_of(desired, alive):
+            if not observed.is_placed and observed.replica < desired.replicas:
+                self.gone(workload_id, Generation(observed.generation), observed.replica)
 
-    def _workload(self, of: ObjectId) -> tuple[ObjectRow, Envelope] | None:
-        row = self._projection.object(KINDS["Workload"], of)
-        envelope = envelope_of(row) if row is not None and not row.deleting else None
-        return (row, envelope) if row is not None and envelope is not None else None
+    def _workload_envelope(self, workload_id: ObjectId) -> Envelope | None:
+        return _live_envelope(self._projection.object(KINDS["Workload"], workload_id))
 
-    def _is_asked_for(self, of: ObjectId, spec: Obj) -> bool:
-        found = self._workload(of)
-        if found is None or found[0].template_generation != spec["generation"] or spec["replica"] >= found[1].replicas:
+    def _is_asked_for(self, workload_id: ObjectId, spec: Obj) -> bool:
+        row = self._projection.object(KINDS["Workload"], workload_id)
+        envelope = _live_envelope(row)
+        if row is None or envelope is None:
             return False
-        record = found[1].steering.ended
-        return record is None or not WorkOutcome(*record).covers(spec["generation"], found[1].replicas)
+        if row.template_generation != spec["generation"] or spec["replica"] >= envelope.replicas:
+            return False
+        record = envelope.steering.ended
+        return record is None or not WorkOutcome(*record).covers(spec["generation"], envelope.replicas)
 
-    def _find(self, wanted: ObjectId, generation: Generation, replica: int) -> Obj | None:
+    def _find(self, workload_id: ObjectId, generation: Generation, replica: int) -> Obj | None:
         """Finds an Instance by its name; where the workload's envelope is gone already, by its workload's ID."""
-        found = self._workload(wanted)
-        if found is not None:
-            name = instance_name(found[1].name, generation, replica)
-            return self._store.find("Instance", found[1].namespace, name)
-        shown = instances_of(self._store, wanted)
-        return next((obj for obj in shown if (obj["spec"]["generation"], obj["spec"]["replica"]) == (generation, replica)), None)
+        envelope = self._workload_envelope(workload_id)
+        if envelope is not None:
+            name = instance_name(envelope.name, generation, replica)
+            return self._store.find("Instance", envelope.namespace, name)
+        instances = instances_of(self._store, workload_id)
+        return next(
+            (obj for obj in instances if (obj["spec"]["generation"], obj["spec"]["replica"]) == (generation, replica)), None
+        )
 
-    def _create(self, wanted: ObjectId, generation: Generation, replica: int) -> Obj | None:
-        found = self._workload(wanted)
-        if found is None:
+    def _create(self, workload_id: ObjectId, generation: Generation, replica: int) -> Obj | None:
+        envelope = self._workload_envelope(workload_id)
+        if envelope is None:
             return None
-        workload = self._store.find("Workload", found[1].namespace, found[1].name)
+        workload = self._store.find("Workload", envelope.namespace, envelope.name)
         return None if workload is None else new_instance(workload, generation, replica)
 
-    def _changed(self, event: WatchEvent) -> None:
+    def _on_store_event(self, event: WatchEvent) -> None:
         obj = event.object
         if is_task(obj):
             return
@@ -456,50 +498,50 @@ class InstanceReports:
         elif obj["kind"] == "Instance":
             self._due.add((obj["metadata"]["namespace"], obj["spec"]["workload"]))
         elif not self.is_writing_status:
-            self._due.add(_key(obj))
+            self._due.add(_full_name(obj))
 
     def check_shown(self) -> bool:
         """Makes the workloads due whose kind of status has changed. Returns True if there are any."""
-        turned = [key for key, made_of in self._computed.items() if made_of[0] != self._status_kind(object_id(*key))]
-        self._due.update(turned)
-        return bool(turned)
+        outdated = [key for key, inputs in self._status_inputs.items() if inputs[0] != self._status_kind(object_id(*key))]
+        self._due.update(outdated)
+        return bool(outdated)
 
-    def _status_kind(self, of: ObjectId) -> Literal["departed", "shown", "withheld"]:
-        if owner_has_departed(self._projection, of):
+    def _status_kind(self, workload_id: ObjectId) -> Literal["departed", "shown", "withheld"]:
+        if owner_has_departed(self._projection, workload_id):
             return "departed"
-        return "shown" if self._shows(of) else "withheld"
+        return "shown" if self._shows(workload_id) else "withheld"
 
     def refresh_workloads(self) -> None:
         """Recomputes the status of every workload that has changed, or one of whose Instances has."""
         self._show_early()
         while self._due_namespaces:
-            self._due.update(map(_key, self._store.list("Workload", self._due_namespaces.pop())))
+            self._due.update(map(_full_name, self._store.list("Workload", self._due_namespaces.pop())))
         for key in sorted(self._due):
             if (workload := self._store.find("Workload", *key)) is None:
-                self._computed.pop(key, None)
-                for left in [one for one in instances_of(self._store, object_id(*key)) if is_of_once(one) and not is_task(one)]:
-                    self.gone(object_id(*key), left["spec"]["generation"], left["spec"]["replica"])
+                self._status_inputs.pop(key, None)
+                for orphan in [obj for obj in instances_of(self._store, object_id(*key)) if is_of_once(obj) and not is_task(obj)]:
+                    self.gone(object_id(*key), orphan["spec"]["generation"], orphan["spec"]["replica"])
             if workload is None or is_task(workload) or self._refresh(workload):
                 self._due.discard(key)
 
     def _refresh(self, workload: Obj) -> bool:
         """Recomputes one status if it may differ. Returns False while an Instance has yet to be ready for long enough."""
-        key, now_s = _key(workload), self._clock.now_s()
+        key, now_s = _full_name(workload), self._clock.now_s()
         if is_bare(workload["spec"]):
             self._relabel(workload)
-        mine, kind = instances_of(self._store, object_id(*key)), self._status_kind(object_id(*key))
-        settled = sum(settles_s(workload, obj) <= now_s for obj in mine)
-        made_of, version = [kind, str(settled), *map(_version, mine)], _version(workload)
-        if self._computed.get(key) != [*made_of, version]:
+        instances, kind = instances_of(self._store, object_id(*key)), self._status_kind(object_id(*key))
+        settled = sum(settles_s(workload, obj) <= now_s for obj in instances)
+        inputs, version = [kind, str(settled), *map(_version, instances)], _version(workload)
+        if self._status_inputs.get(key) != [*inputs, version]:
             uncounted, now = departed_status if kind == "departed" else withheld_status, rfc3339(now_s)
-            status = workload_status(workload, mine, now) if kind == "shown" else uncounted(workload, now)
+            status = workload_status(workload, instances, now) if kind == "shown" else uncounted(workload, now)
             version = _version(self._write_status(workload, status))
-        self._computed[key] = [*made_of, version]
-        return settled == len(mine)
+        self._status_inputs[key] = [*inputs, version]
+        return settled == len(instances)
 
     def _relabel(self, pod: Obj) -> None:
         """Gives the Instance of a single Pod its present labels and notes, so that watches of pods report their change."""
-        for obj in instances_of(self._store, object_id(*_key(pod))):
+        for obj in instances_of(self._store, object_id(*_full_name(pod))):
             new = new_instance(pod, obj["spec"]["generation"], obj["spec"]["replica"])["metadata"]
             metadata = obj["metadata"] | {"labels": new["labels"]}
             if is_once(pod) and SINGLE_POD not in metadata.get("annotations", ()):  # it was made before the template was read
@@ -515,26 +557,28 @@ class InstanceReports:
         finally:
             self.is_writing_status = False
 
-    def _status(self, status: InstanceStatus, bound: AnyBound | None, before: Obj) -> Obj:
-        shown = plain_status(status, before)
+    def _build_status(self, status: InstanceStatus, bound: AnyBound | None, before: Obj) -> Obj:
+        fields = plain_status(status, before)
         if bound is not None:
             peer = PeerId(bound.leaf.peer)
             node = self._projection.node(peer)
-            shown |= {
+            fields |= {
                 "node": node.name if node else "",
                 "peer": peer_id_text(peer),
                 "placement": {"shard": bound.shard, "leaf": leaf_hash(bound.leaf).hex()},
             }
-            if before.get("peer") == shown["peer"] and (containers := still_true(before.get("containers", []), status)):
-                shown["containers"] = containers
+            if before.get("peer") == fields["peer"] and (
+                containers := carry_over_containers(before.get("containers", []), status)
+            ):
+                fields["containers"] = containers
             if isinstance(bound, Bound):
-                shown["placement"] |= {"sequence": bound.sequence, "root": bound.root.hex()}
+                fields["placement"] |= {"sequence": bound.sequence, "root": bound.root.hex()}
         placed_by = "" if bound is None else "Appended" if isinstance(bound, Bound) else "Countersigned"
         agreed = None if bound is None else bound.leaf.checked
-        shown["conditions"] = instance_conditions(
+        fields["conditions"] = instance_conditions(
             status, placed_by, before.get("conditions", []), self._clock.now_s(), agreed=agreed
         )
-        return shown
+        return fields
 
 
 _CHECKED = ("QuorumAgreed", "")
@@ -545,8 +589,8 @@ _UNCHECKED = (
 
 
 def plain_status(status: InstanceStatus, before: Obj) -> Obj:
-    """Returns the fields of an Instance's status that say how it fares, and not where."""
-    shown: Obj = {
+    """Returns the fields of an Instance's status that do not concern its placement."""
+    fields: Obj = {
         "phase": status.phase,
         "reason": status.reason,
         "message": status.message,
@@ -556,8 +600,8 @@ def plain_status(status: InstanceStatus, before: Obj) -> Obj:
         "observedAt": rfc3339(status.observed_s) if status.observed_s else before.get("observedAt", ""),
     }
     if status.started_s:
-        shown["startedAt"] = rfc3339(status.started_s)
-    return shown
+        fields["startedAt"] = rfc3339(status.started_s)
+    return fields
 
 
 def instance_conditions(
@@ -565,22 +609,26 @@ def instance_conditions(
 ) -> list[StatusCondition]:
     """Returns an Instance's conditions. ``placed_by`` is empty without a node, and ``agreed`` None without a decision."""
     placed = bool(placed_by)
-    wanted = [
+    conditions = [
         ("Placed", placed, placed_by or status.reason or "Pending", "" if placed else status.message),
         ("Ready", status.ready, status.reason or status.phase, status.message),
     ]
     if agreed is not None:
-        wanted.append(("DecryptionChecked", agreed, *(_CHECKED if agreed else _UNCHECKED)))
-    return [new_condition(*one, before=before, now=rfc3339(status.observed_s or now_s)) for one in wanted]
+        conditions.append(("DecryptionChecked", agreed, *(_CHECKED if agreed else _UNCHECKED)))
+    return [new_condition(*condition, before=before, now=rfc3339(status.observed_s or now_s)) for condition in conditions]
 
 
-def _replica(of: ObjectId, one: tuple[int, int]) -> ReplicaKey:
-    return ReplicaKey(of, Generation(one[0]), one[1])
+def _replica_key(workload_id: ObjectId, numbers: tuple[int, int]) -> ReplicaKey:
+    return ReplicaKey(workload_id, Generation(numbers[0]), numbers[1])
+
+
+def _live_envelope(row: ObjectRow | None) -> Envelope | None:
+    return envelope_of(row) if row is not None and not row.deleting else None
 
 
 def _version(obj: Obj) -> str:
     return str(obj["metadata"]["resourceVersion"])
 
 
-def _key(obj: Obj) -> tuple[str, str]:
+def _full_name(obj: Obj) -> tuple[str, str]:
     return (obj["metadata"]["namespace"], obj["metadata"]["name"])

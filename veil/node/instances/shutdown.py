@@ -50,7 +50,7 @@ async def stop_containers(settings: NodeSettings, *, grace_max_s: float) -> int:
                 key = Identity.load(settings.directory / "peer.key").disk_key
                 journal = stack.enter_context(closing(Journal(settings.directory / "journal.db", key)))
                 tasks = (decode(data, HostedTask) for data in journal.hosted_tasks.all())
-                bindings = [*journal.bindings.all(), *(binding_of(one.order, one.namespace) for one in tasks)]
+                bindings = [*journal.bindings.all(), *(binding_of(task.order, task.namespace) for task in tasks)]
                 shutdown = Shutdown(runtime, settings.name, journal.restarts, hooks_in(bindings))
             except VeilError as error:
                 log.warning("containers are stopped without their preStop: %s", error.message)
@@ -61,11 +61,14 @@ async def stop_containers(settings: NodeSettings, *, grace_max_s: float) -> int:
 
 
 def hooks_in(bindings: Iterable[Binding]) -> Hooks:
-    """Yields the hooks of the bindings' containers. One tenant's malformed template costs no other its hook."""
+    """Yields the hooks of the bindings' containers. A malformed template is skipped, so that other tenants keep their hooks."""
     for binding in (binding for binding in bindings if binding.template):
         try:
-            ((template, _),) = BoundTemplates().of([binding])
-            yield from [(container_id(binding.key, one["name"]), hook_of(one, Hook.PRE_STOP)) for one in lasting(template)]
+            ((template, _),) = BoundTemplates().read([binding])
+            yield from [
+                (container_id(binding.key, container["name"]), hook_of(container, Hook.PRE_STOP))
+                for container in lasting(template)
+            ]
         except (VeilError, KeyError, TypeError, ValueError, AttributeError) as error:
             log.info("%s: its template cannot be read: %s", binding.key.text, type(error).__name__)
 
@@ -87,15 +90,15 @@ class Shutdown:
         return sum(stop.result() for stop in stops)
 
     async def _stop(self, key: ReplicaKey, grace_max_s: float) -> int:
-        there = await self._containers.of(key)
-        for container in there:
-            self._note(key, container)  # first: the power may go at any time
-        running = list(filter(is_running, there))
+        containers = await self._containers.of(key)
+        for container in containers:
+            self._record_end(key, container)  # first: the power may go at any time
+        running = list(filter(is_running, containers))
         asked_s = max((grace_of(container.labels, GRACE_DEFAULT_S) for container in running), default=0)
         await self._containers.stop_all(running, grace_s=min(asked_s, grace_max_s))
         return len(running)
 
-    def _note(self, key: ReplicaKey, container: Container) -> None:
+    def _record_end(self, key: ReplicaKey, container: Container) -> None:
         """Records that a run is interrupted, or how it has ended while no node ran."""
         if self._restarts is None:
             return

@@ -19,19 +19,22 @@ from veil.wire.peers.tasks import TaskOrder
 RESOURCES = {"cpu_milli": "cpu", "memory_bytes": "memory", "disk_bytes": "ephemeral-storage", "gpu_count": "nvidia.com/gpu"}
 
 
-def exceeded(room: Figures, sizes: Iterable[Figures]) -> str:
+def exceeded_resource(room: Figures, sizes: Iterable[Figures]) -> str:
     """Returns a resource of which ``sizes`` together have more than ``room``; empty if they fit."""
     sizes = list(sizes)
-    return next((word for name, word in RESOURCES.items() if sum(getattr(one, name) for one in sizes) > getattr(room, name)), "")
+    for field, resource in RESOURCES.items():
+        if sum(getattr(size, field) for size in sizes) > getattr(room, field):
+            return resource
+    return ""
 
 
-def lacking(slot: Obj, task: Obj) -> str:
-    """Returns what a task's template needs of a node, and the slot's template was not placed for; empty for nothing."""
-    has, needs = needs_of(slot), needs_of(task)
+def unmet_need(slot: Obj, task: Obj) -> str:
+    """Returns something that a task needs of a node, and that its slot was not placed for; empty if there is nothing."""
+    offered, needs = needs_of(slot), needs_of(task)
     absent = [
         *(f"the claim {name}" for name in named_claims(task) if name not in named_claims(slot)),
-        *(f"the dataset {name}" for name in needs.datasets if name not in has.datasets),
-        *(f"the volume {path}" for path in (*needs.directories, *needs.nfs) if path not in (*has.directories, *has.nfs)),
+        *(f"the dataset {name}" for name in needs.datasets if name not in offered.datasets),
+        *(f"the volume {path}" for path in (*needs.directories, *needs.nfs) if path not in (*offered.directories, *offered.nfs)),
         *(f"the hostPort {port}" for port, _ in needs.ports),
         *needs.shared,
         *([f"the runtime class {class_of(task)}"] if class_of(task) not in ("", class_of(slot)) else []),
@@ -64,18 +67,18 @@ class SlotTask:
         self._binding = binding_of(order, slot.namespace)
         template, room = template_of(self._binding, partial(decode, kind=Body)), slot.resources.total()
         figures = decode(order.resources, Resources).containers
-        self.asked = Resources(containers={one["name"]: figures[one["name"]] for one in lasting(template)})
-        if why := lacking(dict(slot.spec), template) or exceeded(room, [self.asked.total()]):
-            raise ValueError(f"the slot lacks {why}")
-        given = {one["claim"]["name"]: one for one in slot.spec.get("volumes", ()) if "claim" in one}
+        self.asked = Resources(containers={container["name"]: figures[container["name"]] for container in lasting(template)})
+        if missing := unmet_need(dict(slot.spec), template) or exceeded_resource(room, [self.asked.total()]):
+            raise ValueError(f"the slot lacks {missing}")
+        slot_volumes = {volume["claim"]["name"]: volume for volume in slot.spec.get("volumes", ()) if "claim" in volume}
         self._claims: dict[str, str] = {}
         """The slot's volume for each claim among the task's volumes."""
-        for volume in (one for one in template.get("volumes", ()) if "claim" in one):
-            its = given[volume["claim"]["name"]]
-            volume["claim"] = its["claim"] | ({"readOnly": True} if volume["claim"].get("readOnly") else {})
-            self._claims[volume["name"]] = its["name"]
+        for volume in (volume for volume in template.get("volumes", ()) if "claim" in volume):
+            slot_volume = slot_volumes[volume["claim"]["name"]]
+            volume["claim"] = slot_volume["claim"] | ({"readOnly": True} if volume["claim"].get("readOnly") else {})
+            self._claims[volume["name"]] = slot_volume["name"]
         self.template = template | ({"runtimeClass": name} if (name := class_of(slot.spec)) else {})
-        self.containers = tuple(str(one["name"]) for one in template["containers"])
+        self.containers = tuple(str(container["name"]) for container in template["containers"])
 
     def within(self, slot: DesiredInstance) -> DesiredInstance:
         """Returns the task as the agent runs it. It may start and run whenever its slot may."""
@@ -86,6 +89,8 @@ class SlotTask:
             spec=self.template,
             sealed_spec=None,
             resources=self.asked,
-            claims={volume: slot.claims[its] for volume, its in self._claims.items() if its in slot.claims},
+            claims={
+                volume: slot.claims[slot_volume] for volume, slot_volume in self._claims.items() if slot_volume in slot.claims
+            },
             has_claims=slot.has_claims or not self._claims,
         )

@@ -30,7 +30,7 @@ from veil.errors import StorageUnavailable, WireInvalid
 from veil.manifest.datasets import datasets_of
 from veil.manifest.kubernetes.task_pools import POOL
 from veil.manifest.runtime_class import selecting
-from veil.node.instances.slot_rules import SlotTask, binding_of, exceeded
+from veil.node.instances.slot_rules import SlotTask, binding_of, exceeded_resource
 from veil.store.journal.tasks import HostedTasks
 from veil.types import Clock, ObjectId, PeerId, ReplicaKey
 from veil.wire.codec import decode, encode
@@ -62,8 +62,8 @@ class SlotNode:
 
 
 @dataclass(slots=True)
-class _Present:
-    """A task of which the agent may have something."""
+class _PresentTask:
+    """Holds a task for which the agent may still have containers."""
 
     slot: ReplicaKey
     task: SlotTask
@@ -84,27 +84,27 @@ class Slots:
         self.records: dict[ReplicaKey, HostedTask] = {}
         self._active: dict[ReplicaKey, None] = {}
         """The tasks whose records have no end."""
-        self._present: dict[ReplicaKey, _Present] = {}
+        self._present: dict[ReplicaKey, _PresentTask] = {}
         self._ends: dict[ReplicaKey, TaskReport] = {}
         """The ends that the journal does not have yet."""
         self._slots: dict[bytes, DesiredInstance] = {}
-        self._said: dict[ReplicaKey, InstanceStatus] = {}
+        self._slot_statuses: dict[ReplicaKey, InstanceStatus] = {}
         self._others: dict[ReplicaKey, DesiredInstance] = {}
         self._ended: set[ReplicaKey] = set()
         self._grace = Grace()
-        self._soon: asyncio.Handle | None = None
+        self._settle_handle: asyncio.Handle | None = None
         self.is_known = False
         """True once the node has said which slots it holds."""
         self.on_news: Callable[[ReplicaKey], None] = lambda key: None
-        """Is told of a task that has changed, or that has left its slot."""
+        """Is called with a task that has changed, or that has left its slot."""
         self.on_figures: Callable[[Iterable[Resources]], None] = lambda resources: None
-        """Is told what a task asks for, before the agent can log it."""
+        """Is called with a task's resources, before the agent can log them."""
         for data in node.table.all():
             self._remember(decode(data, HostedTask))
 
     def close(self) -> None:
-        if self._soon is not None:
-            self._soon.cancel()
+        if self._settle_handle is not None:
+            self._settle_handle.cancel()
 
     # placement's side
 
@@ -112,15 +112,17 @@ class Slots:
         self, desired: Mapping[ReplicaKey, DesiredInstance], ended: Iterable[ReplicaKey] = (), *, grace: Grace | None = None
     ) -> None:
         """Does what :meth:`veil.agent.agent.Agent.set_desired` does. A slot that is left out ends its tasks."""
-        self._others = {key: one for key, one in desired.items() if POOL not in one.spec}
-        self._slots = {self.node.leaf(key): one for key, one in desired.items() if POOL in one.spec and not one.reserved}
+        self._others = {key: instance for key, instance in desired.items() if POOL not in instance.spec}
+        self._slots = {
+            self.node.leaf(key): instance for key, instance in desired.items() if POOL in instance.spec and not instance.reserved
+        }
         self._ended, self._grace, self.is_known = set(ended), grace or Grace(), True
         self._settle()
 
     @property
     def given_up(self) -> frozenset[ReplicaKey]:
         """The slots that another node may take, because they are empty and this one starts no task."""
-        closed = frozenset(one.key for one in self._slots.values() if self.node.is_closed(one.key))
+        closed = frozenset(slot.key for slot in self._slots.values() if self.node.is_closed(slot.key))
         return closed - self.busy
 
     @property
@@ -133,8 +135,10 @@ class Slots:
 
     def name_of(self, task: ObjectId) -> str:
         """Returns ``namespace/name`` of a task; empty for any other object."""
-        found = (one for key, one in self.records.items() if key.object_id == task)
-        return next((f"{one.namespace}/{one.order.workload}" for one in found), "")
+        for key, record in self.records.items():
+            if key.object_id == task:
+                return f"{record.namespace}/{record.order.workload}"
+        return ""
 
     # the home nodes' side
 
@@ -145,7 +149,7 @@ class Slots:
             return "no slot"
         if self.node.is_closed(slot.key):
             return "closed"
-        key, task = binding_of(order, slot.namespace).key, _read(order, slot)
+        key, task = binding_of(order, slot.namespace).key, _parse_order(order, slot)
         if key in self.records or key in self._present or key in self._others or (task and not self._has_room(slot, task)):
             return "later"
         record = HostedTask(
@@ -159,7 +163,7 @@ class Slots:
         self.node.table.write({key.text: encode(record)})
         self._remember(record)
         if task is not None:
-            self._enter(key, slot, task)
+            self._add_present(key, slot, task)
         self._settle_soon()
         return "accepted"
 
@@ -172,13 +176,13 @@ class Slots:
 
     def _has_room(self, slot: DesiredInstance, task: SlotTask) -> bool:
         """A sandbox takes memory for each container. A task that fits without that runs alone, rather than never."""
-        there = [one for one in self._present.values() if one.slot == slot.key]
-        asked = [task.asked, *(one.task.asked for one in there if not one.has_ended)]
-        if len(asked) > TASKS_PER_SLOT_MAX or len(there) >= 2 * TASKS_PER_SLOT_MAX:
+        in_slot = [present for present in self._present.values() if present.slot == slot.key]
+        asked = [task.asked, *(present.task.asked for present in in_slot if not present.has_ended)]
+        if len(asked) > TASKS_PER_SLOT_MAX or len(in_slot) >= 2 * TASKS_PER_SLOT_MAX:
             return False
         extra = self.node.classes.overhead_bytes(selecting(slot.spec))
-        room, *sizes = (one.total(overhead_bytes=extra) for one in (slot.resources, *asked))
-        return len(sizes) == 1 or not exceeded(room, sizes)
+        room, *sizes = (resources.total(overhead_bytes=extra) for resources in (slot.resources, *asked))
+        return len(sizes) == 1 or not exceeded_resource(room, sizes)
 
     def forget(self, keys: Collection[ReplicaKey]) -> None:
         """Stops tasks, and removes their logs and records. Raises StorageUnavailable."""
@@ -203,7 +207,7 @@ class Slots:
         self._end(key, InstanceStatus(phase="Failed", reason=SLOT_LOST, message=why, observed_s=now_s))
 
     def report(self, key: ReplicaKey) -> TaskReport | None:
-        """Returns how a task fares; None until the agent has looked at it."""
+        """Returns a task's status; None until the agent has reported one."""
         record, present = self.records[key], self._present.get(key)
         if record.end is not None or present is None or present.status is None:
             return record.end
@@ -217,8 +221,8 @@ class Slots:
         elif status.phase == "Terminating":
             self.stop(key, "its node has stopped it, and a task does not restart")
         elif key in self._active and key in self._present:
-            _, words = self._agent.words().get(key, ("", status.message))
-            status = structs.replace(status, message=words[:REASON_MAX_CHARS])
+            _, message = self._agent.words().get(key, ("", status.message))
+            status = structs.replace(status, message=message[:REASON_MAX_CHARS])
             if status.phase in ("Succeeded", "Failed"):
                 self._present[key].has_ended = True
                 self._end(key, status)
@@ -248,8 +252,8 @@ class Slots:
             self._agent.kept_logs.keep(key, KeptLog(record.containers, record.datasets))
         self.on_news(key)
 
-    def _enter(self, key: ReplicaKey, slot: DesiredInstance, task: SlotTask) -> None:
-        self._present[key] = _Present(slot.key, task)
+    def _add_present(self, key: ReplicaKey, slot: DesiredInstance, task: SlotTask) -> None:
+        self._present[key] = _PresentTask(slot.key, task)
         self.on_figures([task.asked])
 
     def _end(self, key: ReplicaKey, status: InstanceStatus) -> None:
@@ -261,31 +265,31 @@ class Slots:
 
     def _settle_soon(self) -> None:
         if self.is_known:
-            self._soon = self._soon or asyncio.get_running_loop().call_soon(self._settle)
+            self._settle_handle = self._settle_handle or asyncio.get_running_loop().call_soon(self._settle)
 
     def _settle(self) -> None:
-        tasks = {key: desired for key in self._active if (desired := self._desired(key)) is not None}
+        tasks = {key: desired for key in self._active if (desired := self._desired_instance(key)) is not None}
         self.close()
-        self._soon = None
+        self._settle_handle = None
         self._record_ends()
-        tasks = {key: one for key, one in tasks.items() if key in self._active}
+        tasks = {key: instance for key, instance in tasks.items() if key in self._active}
         used = self.busy
-        hurried = {key for key, one in self._present.items() if one.slot in self._grace.at_once}
+        hurried = {key for key, present in self._present.items() if present.slot in self._grace.at_once}
         grace = Grace(most_s=self._grace.most_s, at_once=self._grace.at_once | hurried)
         self._agent.set_desired(tasks | self._others, (self._ended - used) | (self._present.keys() - tasks.keys()), grace=grace)
-        self._tell_placement(used)
+        self._report_slots(used)
 
-    def _desired(self, key: ReplicaKey) -> DesiredInstance | None:
+    def _desired_instance(self, key: ReplicaKey) -> DesiredInstance | None:
         """Returns what the agent is to run of a task, or ends it."""
         order = self.records[key].order
         if (slot := self._slots.get(order.slot)) is None:
             self.stop(key, "its slot has ended, or has left its node")
             return None
         if key not in self._present:
-            if (task := _read(order, slot)) is None:
+            if (task := _parse_order(order, slot)) is None:
                 self._end(key, invalid_template(self.node.clock.now_s()))
                 return None
-            self._enter(key, slot, task)
+            self._add_present(key, slot, task)
         present = self._present[key]
         desired = present.task.within(slot)
         if not desired.spec.get("once"):
@@ -308,22 +312,22 @@ class Slots:
         for record in ended.values():
             self._remember(record)
 
-    def _tell_placement(self, used: Collection[ReplicaKey]) -> None:
+    def _report_slots(self, used: Collection[ReplicaKey]) -> None:
         """A slot keeps its room until its last task is gone. Its status says nothing of tasks."""
-        now_s, before = self.node.clock.now_s(), self._said
-        self._said = dict.fromkeys(used, terminating(None, now_s))
-        self._said |= {
-            one.key: _slot_status(one, now_s, is_used=one.key in used, is_closed=self.node.is_closed(one.key))
-            for one in self._slots.values()
+        now_s, before = self.node.clock.now_s(), self._slot_statuses
+        self._slot_statuses = dict.fromkeys(used, terminating(None, now_s))
+        self._slot_statuses |= {
+            slot.key: _slot_status(slot, now_s, is_used=slot.key in used, is_closed=self.node.is_closed(slot.key))
+            for slot in self._slots.values()
         }
-        for key, status in self._said.items():
+        for key, status in self._slot_statuses.items():
             if not same(before.get(key), status):
                 self.node.on_status(key, status)
-        for key in before.keys() - self._said.keys():
+        for key in before.keys() - self._slot_statuses.keys():
             self.node.on_gone(key)
 
 
-def _read(order: TaskOrder, slot: DesiredInstance) -> SlotTask | None:
+def _parse_order(order: TaskOrder, slot: DesiredInstance) -> SlotTask | None:
     try:
         return SlotTask(order, slot)
     except (WireInvalid, KeyError, TypeError, ValueError, AttributeError) as error:

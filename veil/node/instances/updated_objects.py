@@ -47,7 +47,7 @@ class _Replica:
     sealed: dict[ObjectReference, int]
     """The generation of each object in its sealed template."""
     changes: dict[ObjectReference, _Update | None] = field(default_factory=dict)
-    """What ``spec`` was made of; None stands for an optional object that was deleted."""
+    """The updates from which ``spec`` was built; None stands for an optional object that was deleted."""
     spec: Obj = field(default_factory=dict)
     lacking: list[ObjectRow] = field(default_factory=list)
     lacks_since_s: float = 0.0
@@ -64,12 +64,12 @@ class UpdatedObjects:
         self._clock = clock
         self._replicas: dict[ReplicaKey, _Replica] = {}
         self._updates: dict[str, _Update | None] = {}
-        """What each file holds, as far as it was looked for."""
+        """The content of each file that has been looked up; None for one that is missing or damaged."""
         self._is_known = False
         self.patience_s: Callable[[NamespaceId], float] = lambda namespace: 0.0
         """Returns how long a start waits for a value."""
 
-    def applied_to(
+    def apply_to(
         self, desired: dict[ReplicaKey, DesiredInstance], bindings: Iterable[Binding]
     ) -> dict[ReplicaKey, DesiredInstance]:
         """Returns all desired Instances with the newest values. One that cannot be run waits for another template instead."""
@@ -84,17 +84,17 @@ class UpdatedObjects:
                 replica = _Replica(binding, _sealed_generations(binding))
             self._replicas[binding.key] = replica
             if replica.sealed:
-                self._follow(replica)
-                updated[binding.key] = self._updated(instance, replica)
+                self._find_changes(replica)
+                updated[binding.key] = self._with_updates(instance, replica)
         return updated
 
-    def _follow(self, replica: _Replica) -> None:
+    def _find_changes(self, replica: _Replica) -> None:
         binding, changes, lacking = replica.binding, dict[ObjectReference, _Update | None](), []
         workload = self._projection.object(KINDS["Workload"], binding.object_id)
         has_read = workload is not None and workload.generation >= binding.generation
         for reference, sealed in replica.sealed.items():
-            where = KINDS[reference.kind], object_id(binding.namespace, reference.name)
-            row, update = self._projection.object(*where), self._read(self._name(*where))
+            row_key = KINDS[reference.kind], object_id(binding.namespace, reference.name)
+            row, update = self._projection.object(*row_key), self._read(self._file_name(*row_key))
             if update is not None and update.generation > sealed:
                 changes[reference] = update
             if row is None and reference.optional and has_read:
@@ -108,7 +108,7 @@ class UpdatedObjects:
             replica.lacks_since_s, replica.has_given_up = self._clock.monotonic_s(), False
         replica.lacking = lacking
 
-    def _updated(self, instance: DesiredInstance, replica: _Replica) -> DesiredInstance:
+    def _with_updates(self, instance: DesiredInstance, replica: _Replica) -> DesiredInstance:
         waited_s = self._clock.monotonic_s() - replica.lacks_since_s
         waits = bool(replica.lacking) and waited_s < self.patience_s(instance.key.namespace_id)
         if replica.lacking and not waits and not replica.has_given_up and not instance.reserved:
@@ -119,21 +119,21 @@ class UpdatedObjects:
         spec = replica.spec or instance.spec
         return replace(instance, awaits_objects=waits, spec=spec, sealed_spec=instance.spec, lacks_key=not replica.spec)
 
-    def lacking(self) -> dict[ReplicaKey, list[ObjectRow]]:
-        """Returns the objects whose present values each replica lacked at the last :meth:`applied_to`."""
+    def missing_values(self) -> dict[ReplicaKey, list[ObjectRow]]:
+        """Returns the objects whose present values each replica lacked at the last :meth:`apply_to`."""
         return {key: replica.lacking for key, replica in self._replicas.items() if replica.lacking}
 
     def is_awaited(self, namespace: NamespaceId) -> bool:
         """True if a start in the namespace would wait for a value."""
-        return any(key.namespace_id == namespace and not self._replicas[key].has_given_up for key in self.lacking())
+        return any(key.namespace_id == namespace and not self._replicas[key].has_given_up for key in self.missing_values())
 
     def has(self, row: ObjectRow) -> bool:
-        update = self._read(self._name(row.kind, row.object_id))
+        update = self._read(self._file_name(row.kind, row.object_id))
         return update is not None and update.digest == sealed_spec_of(row)
 
     async def keep(self, row: ObjectRow, values: Obj) -> None:
         """Keeps an object's values; on a full disk only in memory."""
-        name = self._name(row.kind, row.object_id)
+        name = self._file_name(row.kind, row.object_id)
         update = self._updates[name] = _Update("updated-object/1", row.template_generation, sealed_spec_of(row), values)
         try:
             await asyncio.to_thread(replace_file, self._folder / name, seal(self._identity.peer_id, msgspec.json.encode(update)))
@@ -144,15 +144,17 @@ class UpdatedObjects:
         """Forgets the values that no replica here names."""
         named = set()
         for replica in self._replicas.values():
-            named |= {self._name(KINDS[kind], object_id(replica.binding.namespace, name)) for kind, name, _ in replica.sealed}
+            named |= {
+                self._file_name(KINDS[kind], object_id(replica.binding.namespace, name)) for kind, name, _ in replica.sealed
+            }
         self._updates = {name: update for name, update in self._updates.items() if name in named}
         for path in self._folder.glob("[0-9]*") if self._is_known else ():
             if path.name not in named:
                 path.unlink(missing_ok=True)
 
-    def _name(self, kind: int, of: ObjectId) -> str:
-        """The next owner of a namespace's name has other files."""
-        return f"{kind}-{(of + self._projection.life(of).name).hex()}"
+    def _file_name(self, kind: int, config_id: ObjectId) -> str:
+        """Returns the name of an object's file. It includes the namespace's life, so that a later owner has other files."""
+        return f"{kind}-{(config_id + self._projection.life(config_id).name).hex()}"
 
     def _read(self, name: str) -> _Update | None:
         if name not in self._updates:

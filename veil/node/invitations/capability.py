@@ -7,7 +7,7 @@ from veil.founding.reception import Reception
 from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts
 
-LOOK_S = 3.0
+SYNC_S = 3.0
 
 
 class InvitationsCapability(Capability):
@@ -18,7 +18,7 @@ class InvitationsCapability(Capability):
         self._reception = Reception(settings.directory, base.identity, partial(council_of, base.chain), base.clock)
 
     def loops(self) -> list[Periodic]:
-        return [Periodic("port for joiners", self._reception.sync, LOOK_S)]
+        return [Periodic("port for joiners", self._reception.sync, SYNC_S)]
 
     async def close(self) -> None:
         await self._reception.close()

@@ -51,30 +51,32 @@ class LendingDesk:
         machine = await asyncio.to_thread(lendable_machine, self._settings)
         # Nothing waits from here until the terms hold, so no round and no other change comes between.
         before = self._guests.lending.terms
-        terms = changed_terms(before, change, machine, self._ids())
+        terms = changed_terms(before, change, machine, self._organisation_ids())
         if terms.share is not None:
-            own = [binding for binding in self._reclaiming.unfinished() if self._guests.owns(binding.object_id)]
+            own = [binding for binding in self._reclaiming.unfinished_bindings() if self._guests.owns(binding.object_id)]
             check_room(
                 terms.share, machine, owner_holds=together(map(self._reclaiming.figures, own)), present=before.share or NOTHING
             )
-        of_disk = check_disk(self._settings, terms.share) if terms.share != before.share else ""
+        disk_warning = check_disk(self._settings, terms.share) if terms.share != before.share else ""
         self._guests.lending.change(terms)
         await self._reclaiming.sync()
-        return self._report(machine, of_disk)
+        return self._report(machine, disk_warning)
 
-    def _others(self) -> dict[str, str]:
+    def _other_organisations(self) -> dict[str, str]:
         """Returns the ids of the other organisations that run nodes, by name."""
         own = organisation_in(self._guests.projection, self._viewpoint.peer)
         return {row.shown: row.id for row in self._guests.projection.organisations() if not row.witness and row.id != own}
 
-    def _ids(self) -> dict[str, str]:
-        """An operator's account stands for its organisation too."""
-        return {str(row.operator): str(row.organisation) for row in self._guests.projection.members().values()} | self._others()
+    def _organisation_ids(self) -> dict[str, str]:
+        """Returns the organisations' ids, by their names and by their operators' accounts."""
+        return {
+            str(row.operator): str(row.organisation) for row in self._guests.projection.members().values()
+        } | self._other_organisations()
 
     def _report(self, machine: LendableMachine, *warnings: str) -> Obj:
         guests, terms = self._guests, self._guests.lending.terms
-        bindings = [binding for binding in self._reclaiming.unfinished() if not guests.owns(binding.object_id)]
-        known = (*self._others().values(), *terms.quotas, *(terms.borrowers or ()))
+        bindings = [binding for binding in self._reclaiming.unfinished_bindings() if not guests.owns(binding.object_id)]
+        known = (*self._other_organisations().values(), *terms.quotas, *(terms.borrowers or ()))
         held: dict[str, list[Binding]] = {organisation: [] for organisation in known}
         for binding in bindings:
             held.setdefault(guests.organisation(binding.object_id), []).append(binding)

@@ -8,7 +8,7 @@ from veil.agent.machine.gpus import NvmlAway, read_nvml
 from veil.agent.volumes import guest_disk
 from veil.errors import Conflict
 from veil.lending.shares import FREE, LendableMachine, rounded
-from veil.node.runtimes import make_classes, most_given
+from veil.node.runtimes import capacity_limits, make_classes
 from veil.settings.node import NodeSettings
 from veil.types import Figures
 
@@ -19,7 +19,7 @@ def lendable_machine(settings: NodeSettings) -> LendableMachine:
     nearest = next(path for path in (directory, *directory.parents) if path.exists())
     with suppress(NvmlAway):
         gpu_count = len(read_nvml()) if make_classes(settings).give_gpus else 0
-    size = rounded(part_of(measure_machine(nearest, gpu_count=gpu_count), settings.capacity_share, most_given(settings)))
+    size = rounded(part_of(measure_machine(nearest, gpu_count=gpu_count), settings.capacity_share, capacity_limits(settings)))
     spare_bytes = guest_disk.largest_bytes(directory) if settings.runtime == "containerd" else shutil.disk_usage(nearest).free
     return LendableMachine(size=size, most=size.without(SYSTEM_RESERVE), spare_disk_bytes=spare_bytes)
 

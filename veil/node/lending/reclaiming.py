@@ -54,7 +54,7 @@ class Reclaiming:
         self._waits_until_s = self._local.now() + START_S
         self._used_bytes: Counter[ReplicaKey] = Counter()
 
-    def unfinished(self) -> list[Binding]:
+    def unfinished_bindings(self) -> list[Binding]:
         """Returns the bindings that hold room, the owner's too."""
         phases = ((binding, self._placement.said(binding.key)) for binding in self._placement.bindings())
         return [binding for binding, status in phases if status is None or status.phase not in ("Succeeded", "Failed")]
@@ -67,7 +67,7 @@ class Reclaiming:
 
     async def measure(self) -> None:
         """Reads how much memory guests use, if a share or a quota limits it."""
-        workloads = frozenset(binding.object_id for binding in self._of_guests())
+        workloads = frozenset(binding.object_id for binding in self._guest_bindings())
         used_bytes: Counter[ReplicaKey] = Counter()
         terms = self._guests.lending.terms
         if workloads and (terms.share is not None or terms.quotas):
@@ -77,7 +77,7 @@ class Reclaiming:
 
     async def sync(self) -> None:
         """Without the chain the node cannot tell whose a replica is, and only keeps the deadlines that it has given."""
-        bindings, has_read_chain = self._of_guests(), self._local.has_read_chain()
+        bindings, has_read_chain = self._guest_bindings(), self._local.has_read_chain()
         is_known = all(binding.state != "bound" or self._placement.said(binding.key) for binding in bindings)
         if has_read_chain and is_known:
             self._waits_until_s = float("-inf")
@@ -88,8 +88,8 @@ class Reclaiming:
             self._decide(bindings, now_s)
         self._carry_out([binding for binding in bindings if binding.key.text in self._book.notices], now_s)
 
-    def _of_guests(self) -> list[Binding]:
-        return [binding for binding in self.unfinished() if not self._guests.owns(binding.object_id)]
+    def _guest_bindings(self) -> list[Binding]:
+        return [binding for binding in self.unfinished_bindings() if not self._guests.owns(binding.object_id)]
 
     def _decide(self, bindings: list[Binding], now_s: int) -> None:
         book, guests, terms = self._book, self._guests, self._guests.lending.terms

@@ -42,7 +42,7 @@ class TurnRequests:
         for key in self._judged_s:
             workload = anchored(self._state.view, key.object_id)
             if workload is None or workload.envelope.pool:  # a pool's place runs nothing
-                self._draining.hear(key, "Granted")
+                self._draining.apply_verdict(key, "Granted")
             elif (judge := self._judge_of(key)) is not None:
                 questions[judge, key.namespace_id].append(key)
             else:
@@ -61,7 +61,7 @@ class TurnRequests:
         return key not in self._draining.under_notice and bool(anchored_budgets(self._state.projection, key.namespace_id))
 
     def _go_without_verdict(self, key: ReplicaKey) -> None:
-        self._draining.hear(key, "BudgetUnknown" if self._needs_home(key) else "Unjudged")
+        self._draining.apply_verdict(key, "BudgetUnknown" if self._needs_home(key) else "Unjudged")
 
     async def _ask(self, judge: PeerId, namespace: NamespaceId, keys: list[ReplicaKey]) -> None:
         question = encode(TurnsQuestion(namespace, tuple((key.object_id, key.generation, key.replica) for key in keys)))
@@ -77,6 +77,6 @@ class TurnRequests:
         for key in keys:
             if (verdict := verdicts.get(key, "Unjudged")) != "Unjudged":
                 self._judged_s[key] = self._local.now()
-                self._draining.hear(key, verdict)
+                self._draining.apply_verdict(key, verdict)
             elif self._local.now() - self._judged_s[key] >= UNJUDGED_MAX_S:
                 self._go_without_verdict(key)

@@ -51,7 +51,10 @@ class TurnJudge:
     async def serve(self, sender: PeerId, payload: bytes) -> bytes:
         """Answers a TurnsQuestion. Raises WireInvalid."""
         question = decode(payload, TurnsQuestion)
-        keys = [ReplicaKey(ObjectId(of), Generation(generation), replica) for of, generation, replica in question.replicas]
+        keys = [
+            ReplicaKey(ObjectId(workload_id), Generation(generation), replica)
+            for workload_id, generation, replica in question.replicas
+        ]
         is_acting = self._state.acting.of(question.namespace, compatibility.DISRUPTION_BUDGETS) == self._peer
         leaves = {}
         for key in keys:
@@ -148,7 +151,7 @@ def _status_of(budget: Obj, count: BudgetCount, now: str) -> Obj:
 
 
 def _is_valid(budget: Obj) -> bool:
-    """Only the node that sealed a budget has checked it, if any."""
+    """True if the budget's spec is valid. The node that sealed it may not have checked it."""
     try:
         validate(Located(disruption_budgets.ours({"kind": KIND, "metadata": {"name": "budget"}, "spec": budget.get("spec")})))
     except ManifestInvalid:

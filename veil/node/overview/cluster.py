@@ -49,14 +49,14 @@ class ClusterOverview:
         self._outlook = outlook
         self._clock = clock
         self._making = asyncio.Lock()
-        self._kept: tuple[float, Obj] | None = None
+        self._cached: tuple[float, Obj] | None = None
 
     async def report(self) -> Obj:
         async with self._making:
-            if self._kept is None or not 0 <= self._clock.now_s() - self._kept[0] < KEPT_S:
-                report = await self._make()
-                self._kept = self._clock.now_s(), report
-            return self._kept[1]
+            if self._cached is None or not 0 <= self._clock.now_s() - self._cached[0] < KEPT_S:
+                report = await self._make_report()
+                self._cached = self._clock.now_s(), report
+            return self._cached[1]
 
     async def approve(self, name: str, words: str) -> Obj:
         if not self._is_open:
@@ -68,14 +68,14 @@ class ClusterOverview:
         except Untrusted as error:
             raise Forbidden(error.message, hint=error.hint) from error
         async with self._making:  # a report that is being made may lack the vote
-            self._kept = None
+            self._cached = None
         return fields
 
-    async def _make(self) -> Obj:
+    async def _make_report(self) -> Obj:
         answers, terms = read_answers(self._directory), ConsentFiles(self._directory).membership()
         report = parts.empty_report(answers.charter.cluster if answers else "", terms.founders if terms else 0)
         report |= {"invitations": [], "approvesHere": self._is_open, "decisions": self._outlook(), "accounts": self._accounts()}
-        report["rights"] = {one["metadata"]["name"]: self._rights(one) for one in self._store.list("Namespace")}
+        report["rights"] = {namespace["metadata"]["name"]: self._rights(namespace) for namespace in self._store.list("Namespace")}
         parts.add_members(report, self._projection)
         parts.add_keys(report, self._store.list("KeyEpoch"), self._store.list("Node"))
         try:
@@ -93,12 +93,14 @@ class ClusterOverview:
         invitations = await council.invitations()
         voter = await council.voter_of(self._chain.operator) if invitations else None
         parts.add_invitations(report, self._projection, invitations)
-        for one in (one for one in invitations if one.request):
-            awaited = parts.awaited(report, one)
+        for invitation in invitations:
+            if not invitation.request:
+                continue
+            awaited = parts.awaited(report, invitation)
             is_own = any(row["id"] == voter and row["name"] in awaited for row in report["organisations"])
-            more = {"gains": GAINS[one.kind], "awaits": awaited, "awaitsThisNode": is_own}
-            report["invitations"].append(invitation_fields(one) | more)
-            report["next"].remove(parts.invitation_step(report, one))
+            more = {"gains": GAINS[invitation.kind], "awaits": awaited, "awaitsThisNode": is_own}
+            report["invitations"].append(invitation_fields(invitation) | more)
+            report["next"].remove(parts.invitation_step(report, invitation))
 
     def _rights(self, namespace: Obj) -> Obj:
         """Returns the accounts by the registry, which also has the rights that no manifest gave."""
@@ -109,13 +111,13 @@ class ClusterOverview:
 
     def _accounts(self) -> dict[str, str]:
         """Returns the name of the organisation for each address that stands for one, in small letters."""
-        found: dict[str, str] = {}
+        names: dict[str, str] = {}
         for row in self._projection.organisations():
             nodes = sorted(
-                (one for one in self._projection.members().values() if one.organisation == row.id), key=lambda one: one.name
+                (node for node in self._projection.members().values() if node.organisation == row.id), key=lambda node: node.name
             )
-            addresses = (row.id, row.key, role_address(organisation_role(row.id)), *(one.operator for one in nodes))
-            found |= dict.fromkeys(
+            addresses = (row.id, row.key, role_address(organisation_role(row.id)), *(node.operator for node in nodes))
+            names |= dict.fromkeys(
                 map(str.lower, addresses), row.name or (f"the operator of {nodes[0].name}" if nodes else row.id)
             )
-        return found
+        return names

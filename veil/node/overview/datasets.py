@@ -15,8 +15,8 @@ from veil.types import Clock, Obj
 
 def site_listing(files: DatasetFiles, settings: NodeSettings, name: str | None = None) -> list[Obj]:
     """Returns all datasets, or the one of that name. Blocks. Raises what ``files`` raise."""
-    shown = [files.terms_of(name)] if name else files.read().values()
-    return [listed(one, files.waiting.of(one.dataset.name), _problem(one.dataset, settings)) for one in shown]
+    selected = [files.terms_of(name)] if name else files.read().values()
+    return [listed(terms, files.waiting.of(terms.dataset.name), _problem(terms.dataset, settings)) for terms in selected]
 
 
 def _problem(dataset: Dataset, settings: NodeSettings) -> str:
@@ -40,8 +40,11 @@ class ServedDatasets:
 
     def listed(self) -> Obj:
         with self._files() as files:
-            found = site_listing(files, self._settings)
-        items = [{"name": one["name"], "requests": len(one["waiting"]), **(one if self._is_open else {})} for one in found]
+            datasets = site_listing(files, self._settings)
+        items = [
+            {"name": dataset["name"], "requests": len(dataset["waiting"]), **(dataset if self._is_open else {})}
+            for dataset in datasets
+        ]
         return {"approvesHere": self._is_open, "items": items}
 
     def approve(self, name: str, request: str, *, by: str, note: str) -> Obj:

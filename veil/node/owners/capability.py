@@ -5,7 +5,7 @@ from veil.node.loop import Periodic
 from veil.node.owners.collector import GarbageCollector
 from veil.node.parts.capability import Capability, CoreParts
 
-LOOK_S = 10.0
+SYNC_S = 10.0
 REST_S = 0.2
 
 
@@ -18,4 +18,4 @@ class OwnersCapability(Capability):
 
     def loops(self) -> list[Periodic]:
         kinds = (*ANCHORED_KINDS, "Instance")
-        return [Periodic("owners", self._collector.sync, LOOK_S, rest_s=REST_S, needs_chain=True, woken_by_kinds=kinds)]
+        return [Periodic("owners", self._collector.sync, SYNC_S, rest_s=REST_S, needs_chain=True, woken_by_kinds=kinds)]

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from veil.api.ports import ObjectWriter
 from veil.manifest.schemas import ANCHORED_KINDS
-from veil.node.records.batch import look_at
+from veil.node.records.batch import reconcile_each
 from veil.objects.metadata.finalizers import FOREGROUND, ORPHAN, finalizers_of
 from veil.objects.metadata.notes import notes_of, shown_digest, uid_in
 from veil.objects.metadata.owners import awaits_node, dependents_in, has_pods, is_gone, owner_envelope, row_of
@@ -34,12 +34,12 @@ class GarbageCollector:
 
     async def sync(self) -> None:
         """Takes one step for each object that has an owner or is being deleted."""
-        found = (one for kind in ANCHORED_KINDS for one in self._store.grouped(kind, _is_concerned).of(True))
-        mine = [one for one in found if self._acts(one["metadata"].get("namespace") or one["metadata"]["name"])]
+        candidates = (obj for kind in ANCHORED_KINDS for obj in self._store.grouped(kind, _is_owned_or_deleted).of(True))
+        objects = [obj for obj in candidates if self._acts(obj["metadata"].get("namespace") or obj["metadata"]["name"])]
         dependents = cache(partial(dependents_in, store=self._store, projection=self._projection))
-        await look_at(mine, partial(self._look, dependents), for_what="its deletion")
+        await reconcile_each(objects, partial(self._reconcile, dependents), for_what="its deletion")
 
-    async def _look(self, dependents: Dependents, obj: Obj) -> None:
+    async def _reconcile(self, dependents: Dependents, obj: Obj) -> None:
         row = row_of(obj, self._projection)
         if row is None or row.deleting or row.generation != obj["metadata"]["generation"] or not (envelope := envelope_of(row)):
             return
@@ -47,22 +47,24 @@ class GarbageCollector:
         if steering.deleted_at and not (steering.held or steering.cascade):
             if not awaits_node(obj, steering, self._store, SystemClock().now_s()):
                 await self._writer.delete(obj)
-        elif steering.cascade and self._is_through(obj, steering.cascade, dependents):
+        elif steering.cascade and self._is_cascade_done(obj, steering.cascade, dependents):
             notes = notes_of(obj)
             await self._writer.annotate(
-                obj, replace(notes, finalizers=[one for one in notes.finalizers if one != steering.cascade])
+                obj, replace(notes, finalizers=[name for name in notes.finalizers if name != steering.cascade])
             )
         elif steering.owned and shown_digest(obj["metadata"]) == steering.notes:
             await self._follow_owners(obj, dependents)
 
-    def _is_through(self, owner: Obj, cascade: str, dependents: Dependents) -> bool:
+    def _is_cascade_done(self, owner: Obj, cascade: str, dependents: Dependents) -> bool:
         """True if no dependent holds the owner's deletion up."""
-        if (found := dependents(owner["metadata"]["namespace"])) is None:
+        if (by_owner := dependents(owner["metadata"]["namespace"])) is None:
             return False
         uid = owner["metadata"]["uid"]
         if cascade == ORPHAN:
-            return all((row := row_of(one, self._projection)) is None or row.deleting for one in found.get(uid, ()))
-        return not has_pods(owner, self._store) and not any(_blocks(one, uid) for one in found.get(uid, ()))
+            return all(
+                (row := row_of(dependent, self._projection)) is None or row.deleting for dependent in by_owner.get(uid, ())
+            )
+        return not has_pods(owner, self._store) and not any(_blocks(dependent, uid) for dependent in by_owner.get(uid, ()))
 
     async def _follow_owners(self, obj: Obj, dependents: Dependents) -> None:
         notes, namespace = notes_of(obj), obj["metadata"]["namespace"]
@@ -74,22 +76,22 @@ class GarbageCollector:
                 leaving[uid] = envelope.steering.cascade
         if not leaving:
             return
-        references = [one for one in notes.references if uid_in(one) not in leaving]
+        references = [reference for reference in notes.references if uid_in(reference) not in leaving]
         if references or ORPHAN in leaving.values():
             owners = {uid: owner for uid, owner in notes.owners.items() if uid not in leaving}
             await self._writer.annotate(obj, replace(notes, references=references, owners=owners))
         elif not obj["metadata"].get("deletionTimestamp"):
-            its = (dependents(namespace) or {}).get(obj["metadata"]["uid"], ())
-            may_be_circle = any(FOREGROUND in finalizers_of(one) for one in its)
+            own_dependents = (dependents(namespace) or {}).get(obj["metadata"]["uid"], ())
+            may_be_circle = any(FOREGROUND in finalizers_of(dependent) for dependent in own_dependents)
             if await self._writer.defer(obj, FOREGROUND if FOREGROUND in leaving.values() and not may_be_circle else "") is None:
                 await self._writer.delete(obj)
 
 
 def _blocks(dependent: Obj, owner_uid: str) -> bool:
     notes = notes_of(dependent)
-    blocking = (notes.owners.get(uid_in(one)) for one in notes.references if one.get("blockOwnerDeletion"))
+    blocking = (notes.owners.get(uid_in(reference)) for reference in notes.references if reference.get("blockOwnerDeletion"))
     return any(owner is not None and owner.uid == owner_uid for owner in blocking)
 
 
-def _is_concerned(obj: Obj) -> bool | None:
+def _is_owned_or_deleted(obj: Obj) -> bool | None:
     return bool(obj["metadata"].get("ownerReferences") or obj["metadata"].get("deletionTimestamp")) or None

@@ -80,7 +80,7 @@ def make_cluster_state(base: Foundation, circles: Circles) -> ClusterState:
     )
     reports.on_incomplete = partial(circles.wake, Duty.CONTAINERS)
     events = ChainEvents(reports.events, base.clock, operator=chain.operator, host=settings.name, name=viewpoint.name_of)
-    chain.on_sent = events.sent
+    chain.on_sent = events.note_transaction
     contents = Contents(mesh, base.identity, projection)
     return ClusterState(
         is_local=is_local,
@@ -100,7 +100,7 @@ def make_cluster_state(base: Foundation, circles: Circles) -> ClusterState:
         ),
         acting=ActingHome(mesh, projection, base.clock, circles.reset_watches),
         reports=reports,
-        follower=ChainFollower(chain, projection, base.clock, events.hear),
+        follower=ChainFollower(chain, projection, base.clock, events.note_block),
         contents=contents,
         reader=ChainReader(store, projection, contents, mesh),
     )

@@ -9,10 +9,10 @@ from veil.node.conditions.absence import NodeAbsence
 from veil.node.conditions.disk import DiskCheck
 from veil.node.conditions.funds import Funds
 from veil.node.conditions.health import Condition, NodeHealth
-from veil.node.conditions.reachability import judge
+from veil.node.conditions.reachability import judge_reachability
 from veil.node.conditions.readiness import Readiness
 from veil.node.conditions.standstill import blocks_come, standstill_facts
-from veil.node.epochs.facts import facts_of
+from veil.node.epochs.facts import epoch_facts
 from veil.node.events.nodes import NodeEvents
 from veil.node.parts.capability import Capability, refuse_repeats
 from veil.node.parts.cluster_state import ClusterState
@@ -51,7 +51,7 @@ def make_health(
     chain, peer, epochs, hosting = base.chain, base.identity.peer_id, keys.epochs, work.hosting
     funds, disk = Funds(chain.endpoints, chain.operator, base.clock), DiskCheck(base.journal, base.settings.directory)
     table = [
-        Condition("Registered", "Active", "NotActive", lambda: checks.registered(state.projection, peer, chain.operator)),
+        Condition("Registered", "Active", "NotActive", lambda: checks.check_registration(state.projection, peer, chain.operator)),
         Condition("ChainSynced", "CaughtUp", "NotSynced", lambda: state.follower.error or state.follower.problem),
         Condition(
             BLOCKS_COME,
@@ -60,40 +60,44 @@ def make_health(
             lambda: blocks_come(state.follower.standstill, state.projection, state.mesh),
         ),
         Condition("ChainEndpointsAgree", "Agree", "EndpointLeft", lambda: "; ".join(chain.endpoints.complaints)),
-        Condition("BlocksFinal", "Known", "NoSuchBlocks", lambda: checks.final(_finality(base, state), chain.missing_levels)),
+        Condition(
+            "BlocksFinal", "Known", "NoSuchBlocks", lambda: checks.check_finality(_finality(base, state), chain.missing_levels)
+        ),
         Condition("Funded", "Enough", "NoEther", lambda: funds.problem),
-        Condition("MeshJoined", "MembersSeen", "Alone", lambda: checks.joined(state.mesh, peer)),
-        Condition("Dialled", "ByPeers", "ByNobody", lambda: judge(state.mesh.reach(), state.viewpoint.name_of)),
+        Condition("MeshJoined", "MembersSeen", "Alone", lambda: checks.check_mesh(state.mesh, peer)),
+        Condition("Dialled", "ByPeers", "ByNobody", lambda: judge_reachability(state.mesh.reach(), state.viewpoint.name_of)),
         Condition(
             "KeysReady",
             "EpochComplete",
             "EpochIncomplete",
             lambda: epochs.refusal or epochs.error or epochs.problem or work.placement.pads_problem,
         ),
-        Condition("KeyHolders", "AllMembers", "HolderLeft", lambda: checks.key_holders(state.projection, epochs.parts)),
+        Condition("KeyHolders", "AllMembers", "HolderLeft", lambda: checks.check_key_holders(state.projection, epochs.parts)),
         Condition("NextKeysReady", "Prepared", "NotPrepared", lambda: epochs.prepared),
         Condition("BudgetLeft", "Enough", "NearlySpent", lambda: keys.budget.verdict),
-        Condition("LimitsKept", "NoneAnnounced", "WeakeningAnnounced", lambda: checks.limits_kept(state.projection)),
+        Condition("LimitsKept", "NoneAnnounced", "WeakeningAnnounced", lambda: checks.check_limits_kept(state.projection)),
         Condition("FheReady", "InClass", "EvaluatorAway", lambda: epochs.fhe),
         Condition("JournalWritable", "Writable", "NotWritable", lambda: disk.problem),
         Condition("ClockRight", "AgreesWithChain", "DiffersFromChain", lambda: state.follower.clock_problem),
-        Condition("RuntimeReady", "Answers", "Away", lambda: checks.answers(base.runtime)),
+        Condition("RuntimeReady", "Answers", "Away", lambda: checks.check_runtime(base.runtime)),
         *hosting.conditions(),
         Condition("SignaturesReady", "Verifiable", "NotVerifiable", lambda: work.allowed_images.signed.problem),
-        Condition("OnDuty", "InHours", "OutsideHours", lambda: checks.on_duty(off_duty=hosting.capacity.off_duty)),
-        Condition("ServicesReady", "Listening", "NotListening", lambda: checks.serves(hosting.services, traffic.reachability)),
+        Condition("OnDuty", "InHours", "OutsideHours", lambda: checks.check_hours(off_duty=hosting.capacity.off_duty)),
+        Condition(
+            "ServicesReady", "Listening", "NotListening", lambda: checks.check_services(hosting.services, traffic.reachability)
+        ),
         *(condition for capability in capabilities for condition in capability.conditions()),
-        Condition("ControllersRunning", "Running", "NotRunning", lambda: checks.controlled(upkeep.controllers)),
+        Condition("ControllersRunning", "Running", "NotRunning", lambda: checks.check_controllers(upkeep.controllers)),
         Condition("Working", "NoErrors", "UnexpectedError", lambda: base.faults.problem),
     ]
-    refuse_repeats("condition", (one.kind for one in table))
+    refuse_repeats("condition", (condition.kind for condition in table))
     conditions = NodeHealth(
         state.store,
         state.viewpoint.name,
         table,
         lambda: rfc3339(base.clock.now_s()),
         lambda: (
-            facts_of(epochs.parts, state.projection, state.view.policy())
+            epoch_facts(epochs.parts, state.projection, state.view.policy())
             | work.exposure.facts()
             | standstill_facts(state.follower.standstill)
         ),
@@ -110,7 +114,7 @@ def make_health(
         ),
         conditions=conditions,
         events=NodeEvents(state.store, state.reports.events),
-        readiness=Readiness(lambda: conditions.found),
+        readiness=Readiness(lambda: conditions.verdicts),
     )
 
 

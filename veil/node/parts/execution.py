@@ -108,12 +108,12 @@ def _placement(
 ) -> PlacementService:
     settings = base.settings
 
-    def withheld(workload: ObjectId) -> Figures | None:
+    def reserve_for(workload: ObjectId) -> Figures | None:
         return reserve.amounts if reserve.percent and not state.viewpoint.owns(workload) else None
 
-    def answered(workload: ObjectId) -> None:
+    def count_round(workload: ObjectId) -> None:
         if base.lending.share is None:
-            exposure.answered(workload, with_reserve=withheld(workload) is not None)
+            exposure.count_round(workload, with_reserve=reserve_for(workload) is not None)
 
     def borrower(workload: ObjectId) -> str | None:
         if state.viewpoint.owns(workload):
@@ -147,8 +147,8 @@ def _placement(
                 quota_of=state.guests.quota,
                 keeps_data=state.guests.may_keep_data,
                 terms=state.guests.admission,
-                withheld=withheld,
-                answered=answered,
+                withheld=reserve_for,
+                answered=count_round,
             ),
         ),
         storage=PlacementStorage(journal=base.journal, transcripts=transcripts, pads=PadFiles(settings.directory / "pads")),

@@ -37,11 +37,11 @@ from veil.node.parts.circles import Circles
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.foundation import Foundation
 from veil.node.runtimes import (
+    capacity_limits,
     daemon_socket,
     leave_room,
     make_networks,
     make_services,
-    most_given,
     refuses_strangers,
     registries_of,
 )
@@ -134,7 +134,9 @@ class MachineHosting:
         self.capacity: MeasuredCapacity = MeasuredCapacity(
             base.clock,
             directory,
-            limits=CapacityLimits(share=settings.capacity_share, most=most_given(settings), instances_max=settings.instances),
+            limits=CapacityLimits(
+                share=settings.capacity_share, most=capacity_limits(settings), instances_max=settings.instances
+            ),
             measure=lambda _: replace(machine.size(), gpu_count=self._gpus.usable_count if base.classes.give_gpus else 0),
             closed=lambda: bool(self._pressures.active),
             disk_taken=self._disk_taken_bytes,
@@ -202,15 +204,15 @@ class MachineHosting:
         pressures, warnings = self._pressures, self.agent.warnings
         images = ImagesGiven(warnings, registries_of(self._base.settings), self._base.clock)
         return [
-            Condition("DiskFree", "Enough", "DiskPressure", lambda: checks.relaxed(pressures, Pressure.DISK)),
-            Condition("MemoryFree", "Enough", "MemoryPressure", lambda: checks.relaxed(pressures, Pressure.MEMORY)),
-            Condition("PidsFree", "Enough", "PidPressure", lambda: checks.relaxed(pressures, Pressure.PIDS)),
+            Condition("DiskFree", "Enough", "DiskPressure", lambda: checks.check_pressure(pressures, Pressure.DISK)),
+            Condition("MemoryFree", "Enough", "MemoryPressure", lambda: checks.check_pressure(pressures, Pressure.MEMORY)),
+            Condition("PidsFree", "Enough", "PidPressure", lambda: checks.check_pressure(pressures, Pressure.PIDS)),
             Condition("LimitsEnforced", "ReadBack", "LimitMissing", lambda: self._limits.verdict),
             Condition("GuestDiskFixed", "Mounted", "HostDiskShown", lambda: guest_disk_verdict(self.volumes.guests, warnings)),
-            Condition("GpusReady", "Counted", "NvmlAway", lambda: checks.gpus_counted(self._gpus)),
+            Condition("GpusReady", "Counted", "NvmlAway", lambda: checks.check_gpus(self._gpus)),
             Condition("NetworkGiven", "Given", "NetworkForbidden", lambda: ", ".join(warnings.forbidden())),
             Condition("ImagesGiven", "Given", "RegistryForbidden", images.check),
-            Condition("Isolated", "RulesLoaded", "RulesRefused", lambda: checks.isolated(warnings)),
+            Condition("Isolated", "RulesLoaded", "RulesRefused", lambda: checks.check_isolation(warnings)),
             Condition("DatasetsReady", "Available", "NotAvailable", lambda: self._datasets.problem),
             Condition("RestartsPossible", "Possible", "NotRestartable", lambda: ", ".join(warnings.without_place())),
         ]
@@ -224,7 +226,7 @@ class MachineHosting:
             Periodic("own memory", self._sync_own_use, own_use.PERIOD_S),
             Periodic("limits of the share", self._follow_share, SHARE_PERIOD_S),
             Periodic("datasets", self._sync_datasets, site.PERIOD_S),
-            Periodic("folders of datasets", self._datasets.look_at_folders, site.PERIOD_S),
+            Periodic("folders of datasets", self._datasets.check_folders, site.PERIOD_S),
         ]
 
     async def start(self) -> None:

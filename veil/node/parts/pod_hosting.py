@@ -118,7 +118,7 @@ class PodHosting:
 
     async def start(self) -> None:
         work = {"pods": self._pods.run, "quotas": self._quotas.run, "networks": self._networks.run, "trial": self._trial.run}
-        self._tasks = [asyncio.create_task(kept_up(f"cluster's {name}", one)) for name, one in work.items()]
+        self._tasks = [asyncio.create_task(kept_up(f"cluster's {name}", run)) for name, run in work.items()]
         await self.agent.start()
 
     async def close(self) -> None:

@@ -21,7 +21,7 @@ from veil.node.peers.posts import MeshPosts
 from veil.node.peers.rounds import MeshRounds
 from veil.node.peers.use import MeshUse
 from veil.node.peers.viewing import Viewing
-from veil.node.peers.words import MeshWords
+from veil.node.peers.words import MeshFailureDetails
 from veil.rollout.names import instance_name
 from veil.types import PeerId, ReplicaKey
 
@@ -36,7 +36,7 @@ class PeerProtocols:
     logs: MeshLogs
     execs: MeshExecs
     use: MeshUse
-    words: MeshWords
+    words: MeshFailureDetails
     containers: MeshContainers
     rounds: MeshRounds
     posts: MeshPosts
@@ -84,7 +84,9 @@ def make_protocols(base: Foundation, state: ClusterState, work: Execution, circl
             measuring=present,
             disk=DiskScans(agent.disk_bytes, base.clock),
         ),
-        words=MeshWords(identity=identity, mesh=mesh, access=access, clock=base.clock, here=present.words, reports=state.reports),
+        words=MeshFailureDetails(
+            identity=identity, mesh=mesh, access=access, clock=base.clock, here=present.words, reports=state.reports
+        ),
         containers=MeshContainers(mesh=mesh, access=access, clock=base.clock, here=present.containers, reports=state.reports),
         rounds=MeshRounds(
             identity=identity, mesh=mesh, view=state.view, noted=placement.rounds_of, coordinators=placement.coordinators_of

@@ -146,7 +146,7 @@ def _writer(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execut
 
 
 def _membership(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execution, circles: Circles) -> Membership:
-    def agreed() -> bytes:
+    def applied_policy_digest() -> bytes:
         """Returns the digest of the policy that this node applies; empty while it does not have all of it."""
         root = work.allowed_images.root
         return agreed_digest(state.projection.policy(), root) if root is not None else b""
@@ -164,7 +164,7 @@ def _membership(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
             labels=dict(settings.labels),
             offers=lambda: work.hosting.offers,
             taints=dict(settings.taints),
-            agreed=agreed,
+            agreed=applied_policy_digest,
             abstains=lambda: keys.epochs.abstains,
             stands_aside=lambda: circles.absence.stands_aside,
         ),

@@ -51,21 +51,21 @@ class Viewpoint:
     def shows(self, workload: ObjectId) -> bool:
         """True if this node shows the workload's replicas.
 
-        A stand-in hears of them too: it would drop them, and report them anew.
+        A stand-in hears of them too, but does not show them: it would keep dropping and recreating their Instances.
         """
         return self.circles.coordinates(workload) or self.may_show(workload)
 
     def steering(self, workload: ObjectId) -> Steering:
         """Returns what steers the workload's replicas; the defaults for one that is gone."""
-        found = anchored(self.view, workload)
-        return found.envelope.steering if found is not None else Steering()
+        on_chain = anchored(self.view, workload)
+        return on_chain.envelope.steering if on_chain is not None else Steering()
 
     def is_astray(self, replica: ReplicaKey) -> bool:
         """True if the replica's data is on another node."""
-        found = anchored(self.view, replica.object_id)
-        return found is not None and found.envelope.steering.is_elsewhere(replica.replica, self.peer)
+        on_chain = anchored(self.view, replica.object_id)
+        return on_chain is not None and on_chain.envelope.steering.is_elsewhere(replica.replica, self.peer)
 
     def entrances_of(self, namespace: str) -> list[PeerId]:
         """Returns the namespace's home nodes that its owner operates."""
-        half, access = namespace_id(namespace), self.view.access
-        return [peer for peer in access.homes(half) if access.is_own(peer, half)]
+        space_id, access = namespace_id(namespace), self.view.access
+        return [peer for peer in access.homes(space_id) if access.is_own(peer, space_id)]

@@ -1,10 +1,9 @@
-"""Gathers what there is of a placement, here and elsewhere, has it evaluated again, lets :mod:`veil.placement.audit` judge.
+"""Gathers the evidence of a placement from this node and others, and lets :mod:`veil.placement.audit` judge it.
 
-Who is told what: a member of the round's committee gets leaf and coordinator's transcript, which has the marks of only those
-nodes whose keys the committee was asked for. A home node of the workload gets the leaf, which each renewal brings it anyway,
-and a takeover, which names only leaves of its namespace.
-Nobody else gets anything.
-Telemetry is never given away: who has it evaluates again itself.
+A member of the round's committee may ask for the leaf and the coordinator's transcript, which has the marks of only those nodes
+whose keys the committee was asked for. A home node of the workload may ask for the leaf, which each renewal brings it anyway, and
+for a takeover, which names only leaves of its namespace. Other nodes get nothing. Telemetry is never sent: a node that has it
+repeats the evaluation itself.
 """
 
 import asyncio
@@ -49,7 +48,7 @@ Verify = Callable[[Shard, int, Digest, Sequence[Digest]], Awaitable[bool]]
 
 AUDIT = "audit/1"
 ASK_DEADLINE_S = 5.0
-"""For another node's answer, and for a content."""
+"""How long to wait for another node's answer, or for a content."""
 
 VERDICTS = {CheckState.OK: "agreed", CheckState.LIE: "lie", CheckState.MISSING: "incomplete"}
 
@@ -77,7 +76,7 @@ class Auditing:
         """One at a time: audits must not fill the evaluator's queue."""
         mesh.serve(AUDIT, self._serve)
 
-    # for this node's own people
+    # for this node's users
 
     async def audit(self, name: str, *, leaf: str = "", ask_contract: bool = False) -> Obj:
         """Returns the report on the Placement ``name``. Raises NotFound, InvalidInput.
@@ -85,8 +84,8 @@ class Auditing:
         ``ask_contract``: have it verify the leaf, which tells the RPC endpoint what a user here cares about.
         """
         row, batch, index, gaps = await self._leaf_of(name, leaf)
-        evidence = await self._evidence(row, batch, index, gaps, ask_contract=ask_contract)
-        return self._shown(_name_of(row, index) if leaf else name, evidence, audit(self._local, evidence))
+        evidence = await self._gather_evidence(row, batch, index, gaps, ask_contract=ask_contract)
+        return self._format_report(_name_of(row, index) if leaf else name, evidence, audit(self._local, evidence))
 
     async def transcript(self, name: str, *, leaf: str = "") -> Obj:
         """Returns what this node itself keeps of the placement, in canonical encoding (base64).
@@ -95,19 +94,21 @@ class Auditing:
         """
         row, batch, index, _ = await self._leaf_of(name, leaf)
         bound = self._own_bound(Digest(batch.leaves[index])) if batch else None
-        found: dict[Role, Transcript] = {}
+        transcripts: dict[Role, Transcript] = {}
         if bound is not None:
             for role in _ROLES:
-                if (one := self._transcripts.find(RoundId(bound.leaf.round), role)) is not None:
-                    found[role] = one
+                if (transcript := self._transcripts.find(RoundId(bound.leaf.round), role)) is not None:
+                    transcripts[role] = transcript
         if bound is None:
             raise NotFound(f"this node has no record of placement {name}", hint="ask the node that coordinated or runs it")
         return {
             "placement": _name_of(row, index) if leaf else name,
             "shard": row.shard,
             "sequence": row.sequence,
-            "bound": _text(encode(bound)),
-            "transcripts": [{"role": role, "content": _text(encode(one))} for role, one in found.items()],
+            "bound": _to_base64(encode(bound)),
+            "transcripts": [
+                {"role": role, "content": _to_base64(encode(transcript))} for role, transcript in transcripts.items()
+            ],
         }
 
     async def _leaf_of(self, name: str, leaf: str) -> tuple[LogRow, LeafBatch | None, int, dict[str, str]]:
@@ -129,18 +130,18 @@ class Auditing:
 
     # evidence
 
-    async def _evidence(
+    async def _gather_evidence(
         self, row: LogRow, batch: LeafBatch | None, index: int, gaps: dict[str, str], *, ask_contract: bool
     ) -> Evidence:
-        known: dict[str, Any] = {}
+        fields: dict[str, Any] = {}
         if batch is not None and index < len(batch.leaves):
             leaf = Digest(batch.leaves[index])
-            known |= await self._told(row, leaf, gaps)
-            known["verified"] = await self._verified(row, batch, index, gaps) if ask_contract else None
-        bound: Bound | None = known.get("bound")
-        member = self._kept(RoundId(bound.leaf.round), "member", gaps) if bound is not None else None
+            fields |= await self._collect_records(row, leaf, gaps)
+            fields["verified"] = await self._verify_on_chain(row, batch, index, gaps) if ask_contract else None
+        bound: Bound | None = fields.get("bound")
+        member = self._find_transcript(RoundId(bound.leaf.round), "member", gaps) if bound is not None else None
         in_committee = self._local.epoch is not None and self._local.peer in self._local.epoch.key_epoch.committee
-        evaluation = await self._evaluated(member, gaps) if member is not None else None
+        evaluation = await self._evaluate_again(member, gaps) if member is not None else None
         return Evidence(
             row=row,
             index=index,
@@ -149,11 +150,11 @@ class Auditing:
             in_committee=in_committee,
             evaluation=evaluation,
             gaps=gaps,
-            **known,
+            **fields,
         )
 
-    async def _verified(self, row: LogRow, batch: LeafBatch, index: int, gaps: dict[str, str]) -> bool | None:
-        """What the contract says of the leaf; None when it was not asked, or did not answer."""
+    async def _verify_on_chain(self, row: LogRow, batch: LeafBatch, index: int, gaps: dict[str, str]) -> bool | None:
+        """Returns whether the contract has the leaf; None if it cannot be asked, or does not answer."""
         if self._verify is None:
             return None
         leaves = [Digest(leaf) for leaf in batch.leaves]
@@ -163,32 +164,35 @@ class Auditing:
             gaps["verified"] = error.message
             return None
 
-    async def _told(self, row: LogRow, leaf: Digest, gaps: dict[str, str]) -> dict[str, Any]:
-        """Leaf and coordinator's transcript: from here, else from the appender's nodes, else from any living member."""
+    async def _collect_records(self, row: LogRow, leaf: Digest, gaps: dict[str, str]) -> dict[str, Any]:
+        """Returns the leaf and the coordinator's transcript, as fields of Evidence.
+
+        It looks on this node first, then asks the appender's nodes, and then all other live members.
+        """
         answers = [(self._local.peer, self._own_answer(leaf, gaps))]
         appenders = {node.peer for node in self._local.view.nodes() if node.confirmed_operator == row.sender}
         alive = [member.peer for member in self._mesh.members() if member.state is PeerState.ALIVE]
         others = [peer for peer in alive if peer != self._local.peer]
         for group in ([peer for peer in others if peer in appenders], [peer for peer in others if peer not in appenders]):
-            if any(answer.bound for _, answer in answers) and any(_explains(answer) for _, answer in answers):
+            if any(answer.bound for _, answer in answers) and any(_has_transcript_or_takeover(answer) for _, answer in answers):
                 break
             answers += await self._ask(group, leaf)
-        known: dict[str, Any] = {}
+        fields: dict[str, Any] = {}
         for peer, answer in answers:
-            if answer.bound is not None and "bound" not in known:
-                known |= {"bound": answer.bound, "bound_from": peer}
-            if answer.transcript is not None and "coordinator" not in known:
-                known |= {"coordinator": answer.transcript, "coordinator_from": peer}
-            if isinstance(answer, TakeoverAuditAnswer) and "takeover" not in known:
-                known |= {"takeover": answer.takeover, "takeover_from": peer}
+            if answer.bound is not None and "bound" not in fields:
+                fields |= {"bound": answer.bound, "bound_from": peer}
+            if answer.transcript is not None and "coordinator" not in fields:
+                fields |= {"coordinator": answer.transcript, "coordinator_from": peer}
+            if isinstance(answer, TakeoverAuditAnswer) and "takeover" not in fields:
+                fields |= {"takeover": answer.takeover, "takeover_from": peer}
             if isinstance(answer, SignedAuditAnswer | MarkAuditAnswer) and answer.signed is not None:
-                known |= {"signed": answer.signed}
-        return known
+                fields |= {"signed": answer.signed}
+        return fields
 
     async def _ask(self, peers: Sequence[PeerId], leaf: Digest) -> list[tuple[PeerId, AuditAnswer]]:
         question = encode(AuditQuestion(leaf=leaf))
 
-        async def one(peer: PeerId) -> tuple[PeerId, AuditAnswer] | None:
+        async def ask_peer(peer: PeerId) -> tuple[PeerId, AuditAnswer] | None:
             try:
                 answer = await self._mesh.request(peer, AUDIT, question, deadline_s=ASK_DEADLINE_S)
                 return peer, read_answer(answer)
@@ -196,10 +200,10 @@ class Auditing:
                 log.info("%s reports nothing about leaf %s: %s", peer_id_text(peer)[-8:], leaf.hex()[:16], error.message)
                 return None
 
-        return [answer for answer in await asyncio.gather(*(one(peer) for peer in peers)) if answer is not None]
+        return [answer for answer in await asyncio.gather(*(ask_peer(peer) for peer in peers)) if answer is not None]
 
-    async def _evaluated(self, member: Transcript, gaps: dict[str, str]) -> Digest | None:
-        """This node's evaluator on this node's telemetry; None, with the gap's reason, when that cannot be."""
+    async def _evaluate_again(self, member: Transcript, gaps: dict[str, str]) -> Digest | None:
+        """Repeats the round's evaluation on this node's telemetry. On failure, returns None and puts the reason in ``gaps``."""
         parts = self._local.epoch
         try:
             opened, inputs = read_round(self._local, member.open, member.inputs)
@@ -221,14 +225,14 @@ class Auditing:
     # what this node keeps
 
     def _own_bound(self, leaf: Digest) -> Bound | None:
-        """Kept as coordinator, or held as winner."""
+        """Returns the leaf's Bound if this node has it, as the round's coordinator or as its winner."""
         if (bound := self._transcripts.find_leaf(leaf)) is not None:
             return bound
         held = (read_bound(binding.bound) for binding in self._bindings() if binding.bound)
         return next((bound for bound in held if isinstance(bound, Bound) and leaf_hash(bound.leaf) == leaf), None)
 
     def _own_answer(self, leaf: Digest, gaps: dict[str, str]) -> AuditAnswer:
-        """A damaged file is as none, and a gap."""
+        """Returns this node's records of the leaf. A damaged file counts as missing, and is noted in ``gaps``."""
         try:
             bound, signed = self._own_bound(leaf), self._transcripts.find_signed(leaf)
             if bound is not None and (takeover := self._transcripts.find_takeover(RoundId(bound.leaf.round))) is not None:
@@ -237,11 +241,11 @@ class Auditing:
             log.error("%s", error.message)
             gaps["bound"] = error.message
             bound = signed = None
-        known = bound or signed  # another node may have appended what this one decided
-        transcript = self._kept(RoundId(known.leaf.round), "coordinator", gaps) if known is not None else None
+        decision = bound or signed  # another node may have appended what this one decided
+        transcript = self._find_transcript(RoundId(decision.leaf.round), "coordinator", gaps) if decision is not None else None
         return answer_with(bound, transcript, signed)
 
-    def _kept(self, round: RoundId, role: Role, gaps: dict[str, str]) -> Transcript | None:
+    def _find_transcript(self, round: RoundId, role: Role, gaps: dict[str, str]) -> Transcript | None:
         try:
             return self._transcripts.find(round, role)
         except VeilError as error:
@@ -258,18 +262,18 @@ class Auditing:
         if bound is None:
             raise NotFound("no such leaf is known here")
         epoch = self._local.epoch.key_epoch if self._local.epoch else None
-        decided = epoch is not None and epoch.epoch == bound.leaf.epoch and peer in epoch.committee
+        is_in_committee = epoch is not None and epoch.epoch == bound.leaf.epoch and peer in epoch.committee
         namespace = namespace_of(bound.leaf.object_id)
-        if Content.TRANSCRIPTS in self._access.told(AUDIT, peer, namespace, [Party.COMMITTEE] if decided else []):
+        if Content.TRANSCRIPTS in self._access.told(AUDIT, peer, namespace, [Party.COMMITTEE] if is_in_committee else []):
             return encode(answer)
         self._access.check(AUDIT, peer, namespace)
         return encode(answer if isinstance(answer, TakeoverAuditAnswer) else AuditAnswer(bound=answer.bound, transcript=None))
 
     # what is shown
 
-    def _shown(self, name: str, evidence: Evidence, report: Report) -> Obj:
+    def _format_report(self, name: str, evidence: Evidence, report: Report) -> Obj:
         bound = evidence.bound
-        shown: Obj = {
+        document: Obj = {
             "placement": name,
             "verdict": VERDICTS[report.state],
             "block": evidence.row.block,
@@ -279,26 +283,26 @@ class Auditing:
                     "check": result.check,
                     "state": str(result.state),
                     "message": result.message,
-                    "liars": [self._named(peer) for peer in result.liars],
+                    "liars": [self._describe_node(peer) for peer in result.liars],
                 }
                 for result in report.results
             ],
-            "liars": [self._named(peer) for peer in report.liars],
+            "liars": [self._describe_node(peer) for peer in report.liars],
         }
         if bound is not None:
             row = self._local.view.object(KINDS["Workload"], ObjectId(bound.leaf.object_id))
             envelope = envelope_of(row) if row is not None else None
-            shown |= {
+            document |= {
                 "workload": f"{envelope.namespace}/{envelope.name}" if envelope is not None else bound.leaf.object_id.hex(),
                 "replica": bound.leaf.replica,
                 "checked": bound.leaf.checked,
                 "round": bound.leaf.round.hex(),
                 "epoch": bound.leaf.epoch,
-                "winner": self._named(PeerId(bound.leaf.peer)),
+                "winner": self._describe_node(PeerId(bound.leaf.peer)),
             }
-        return shown
+        return document
 
-    def _named(self, peer: PeerId) -> Obj:
+    def _describe_node(self, peer: PeerId) -> Obj:
         node = next((row for row in self._local.view.nodes() if row.peer == peer), None)
         return {"node": node.name if node else "", "peer": peer_id_text(peer)}
 
@@ -306,16 +310,16 @@ class Auditing:
 _ROLES: tuple[Role, ...] = ("coordinator", "member")
 
 
-def _explains(answer: AuditAnswer) -> bool:
+def _has_transcript_or_takeover(answer: AuditAnswer) -> bool:
     return answer.transcript is not None or isinstance(answer, TakeoverAuditAnswer)
 
 
 def _index_of(leaf: str, row: LogRow, batch: LeafBatch) -> int:
     """Raises NotFound only if the batch is sound. The audit of a forged one must go on, to name the liar."""
-    leaves = [one.hex() for one in batch.leaves]
+    leaves = [digest.hex() for digest in batch.leaves]
     if leaf in leaves:
         return leaves.index(leaf)
-    if len(leaves) == row.count and root_of([Digest(one) for one in batch.leaves]) == row.root:
+    if len(leaves) == row.count and root_of([Digest(digest) for digest in batch.leaves]) == row.root:
         raise NotFound(
             f"append {row.shard}-{row.sequence} has no leaf {leaf[:16]}", hint="`veil get placements` lists the newest"
         )
@@ -337,5 +341,5 @@ def parse_name(name: str) -> tuple[int, int, int | None]:
     return shard, sequence, index[0] if index else None
 
 
-def _text(content: bytes) -> str:
+def _to_base64(content: bytes) -> str:
     return base64.b64encode(content).decode()

@@ -1,7 +1,7 @@
-"""Nodes whose services this one cannot dial are asked to wait where this one can connect: here, or at a third node.
+"""Arranges meetings with nodes whose services cannot be dialled: they wait at this node, or at a third node.
 
-They dial out, as everybody behind a router can. A third passes on what it cannot read; every member that can be dialled does,
-within the bounds of :mod:`veil.services.meeting`.
+The waiting node dials out, which also works behind a router. A third node relays bytes that it cannot read. Every member that can
+be dialled does so, within the limits of :mod:`veil.services.meeting`.
 """
 
 import asyncio
@@ -27,10 +27,10 @@ MEETING = "service-meeting/1"
 THIRDS_ASKED = 3
 
 TOKENS_MAX = 1024
-"""Meetings that are remembered for one member, which seeks each time another one."""
+"""How many meetings are remembered for one seeking member."""
 
 WANTED_S = 300.0
-"""How long this node waits for one that has stopped to ask for it; it asks each minute."""
+"""How long this node goes on waiting for a seeker after its last request. Seekers ask each minute."""
 
 
 class Calling:
@@ -54,10 +54,11 @@ class Calling:
         self._reachability = reachability
         self._carrier = carrier
         self._tokens: dict[PeerId, dict[PeerId, tuple[bytes, float]]] = {}
-        """By who seeks and who waits, the oldest first."""
-        self._taken: dict[PeerId, tuple[MeetingPlace, float]] = {}
-        self._wanted = {
-            PeerId(one.peer): (one, self._clock.monotonic_s()) for one in (carrier.meetings if carrier is not None else ())
+        """Tokens and when to renew them, by seeker and then by waiter, the oldest first."""
+        self._agreed_places: dict[PeerId, tuple[MeetingPlace, float]] = {}
+        self._meetings = {
+            PeerId(meeting.peer): (meeting, self._clock.monotonic_s())
+            for meeting in (carrier.meetings if carrier is not None else ())
         }
         reachability.call = self.call
         member.mesh.serve(WANTED, self._on_wanted)
@@ -66,28 +67,30 @@ class Calling:
     # the node that seeks
 
     async def call(self, peer: PeerId) -> ServiceAddress | None:
-        """Returns where to meet ``peer``, which waits there by now; None for nowhere."""
-        for offer in (self._last, self._here, self._at_thirds):
+        """Asks ``peer`` to wait at a place that both nodes reach, and returns its address; None if there is no such place."""
+        for offer in (self._last_place, self._own_place, self._places_at_third_nodes):
             places = await offer(peer)
-            taken = await self._ask(peer, WANTED, ServiceWanted(places=places)) if places else ()
-            if not taken:
-                self._taken.pop(peer, None)
+            accepted = await self._ask(peer, WANTED, ServiceWanted(places=places)) if places else ()
+            if not accepted:
+                self._agreed_places.pop(peer, None)
             else:
-                self._taken.setdefault(peer, (taken[0], self._clock.monotonic_s() + TOKEN_S / 2))
-                hosts = () if taken[0].at == self._identity.peer_id else await self._reachability.found(PeerId(taken[0].at))
-                return ServiceAddress(peer=peer, hosts=hosts, port=taken[0].port, token=taken[0].token)
+                self._agreed_places.setdefault(peer, (accepted[0], self._clock.monotonic_s() + TOKEN_S / 2))
+                hosts = (
+                    () if accepted[0].at == self._identity.peer_id else await self._reachability.locate(PeerId(accepted[0].at))
+                )
+                return ServiceAddress(peer=peer, hosts=hosts, port=accepted[0].port, token=accepted[0].token)
         return None
 
-    async def _last(self, peer: PeerId) -> tuple[MeetingPlace, ...]:
-        """The place of the last time, while its token is good for long enough."""
-        place, until_s = self._taken.get(peer, (None, 0.0))
+    async def _last_place(self, peer: PeerId) -> tuple[MeetingPlace, ...]:
+        """Returns the place of the last meeting, if its token is valid for long enough."""
+        place, until_s = self._agreed_places.get(peer, (None, 0.0))
         return (place,) if place is not None and self._clock.monotonic_s() < until_s else ()
 
-    async def _here(self, peer: PeerId) -> tuple[MeetingPlace, ...]:
-        return self._place(self._identity.peer_id, peer)
+    async def _own_place(self, peer: PeerId) -> tuple[MeetingPlace, ...]:
+        return self._make_place(self._identity.peer_id, peer)
 
-    async def _at_thirds(self, peer: PeerId) -> tuple[MeetingPlace, ...]:
-        """At those of this operator first; else the same ones for the same two, and others for others."""
+    async def _places_at_third_nodes(self, peer: PeerId) -> tuple[MeetingPlace, ...]:
+        """Returns places at third nodes. This operator's nodes come first, and a hash of the pair orders the rest."""
         me = self._projection.node(self._identity.peer_id)
 
         def order(third: PeerId) -> tuple[bool, bytes]:
@@ -97,8 +100,8 @@ class Calling:
 
         alive = {member.peer for member in self._mesh.members() if member.state is PeerState.ALIVE}
         thirds = sorted(alive - {peer, self._identity.peer_id}, key=order)[:THIRDS_ASKED]
-        found = await asyncio.gather(*(self._ask(third, MEETING, ServiceMeetingAsked(waiter=peer)) for third in thirds))
-        places = [place for third, of in zip(thirds, found, strict=True) for place in of if place.at == third]
+        answers = await asyncio.gather(*(self._ask(third, MEETING, ServiceMeetingAsked(waiter=peer)) for third in thirds))
+        places = [place for third, offered in zip(thirds, answers, strict=True) for place in offered if place.at == third]
         reached = await asyncio.gather(*(self._reachability.reaches(PeerId(place.at), place.port) for place in places))
         return tuple(place for place, is_reached in zip(places, reached, strict=True) if is_reached)
 
@@ -113,35 +116,35 @@ class Calling:
     # the node that waits
 
     async def _on_wanted(self, sender: PeerId, payload: bytes) -> bytes:
-        """At the first place that this node reaches."""
+        """Starts to wait at the first offered place that this node reaches, and answers with that place."""
         places = decode(payload, ServiceWanted).places if self._carrier is not None else ()
         reached = await asyncio.gather(*(self._reachability.reaches(PeerId(place.at), place.port) for place in places))
-        taken = [place for place, is_reached in zip(places, reached, strict=True) if is_reached][:1]
-        for place in taken:
-            hosts = await self._reachability.found(PeerId(place.at))
+        accepted = [place for place, is_reached in zip(places, reached, strict=True) if is_reached][:1]
+        for place in accepted:
+            hosts = await self._reachability.locate(PeerId(place.at))
             meeting = Meeting(peer=sender, hosts=hosts, port=place.port, token=place.token)
-            self._wanted[sender] = meeting, self._clock.monotonic_s()
+            self._meetings[sender] = meeting, self._clock.monotonic_s()
         await self.sync()
-        return encode(MeetingPlaces(places=tuple(taken)))
+        return encode(MeetingPlaces(places=tuple(accepted)))
 
     async def sync(self) -> None:
         """Waits for the nodes that have asked lately, and for no others. Level-triggered."""
         now_s = self._clock.monotonic_s()
-        self._wanted = {peer: (one, at_s) for peer, (one, at_s) in self._wanted.items() if now_s - at_s < WANTED_S}
-        if self._carrier is not None and (self._wanted or self._carrier.meetings):
-            await asyncio.to_thread(self._carrier.meet, [one for one, _ in self._wanted.values()])
+        self._meetings = {peer: (meeting, at_s) for peer, (meeting, at_s) in self._meetings.items() if now_s - at_s < WANTED_S}
+        if self._carrier is not None and (self._meetings or self._carrier.meetings):
+            await asyncio.to_thread(self._carrier.meet, [meeting for meeting, _ in self._meetings.values()])
 
     # the third
 
     async def _on_meeting(self, sender: PeerId, payload: bytes) -> bytes:
         waiter = PeerId(decode(payload, ServiceMeetingAsked).waiter)
-        return encode(MeetingPlaces(places=self._place(sender, waiter) if self._is_member(waiter) else ()))
+        return encode(MeetingPlaces(places=self._make_place(sender, waiter) if self._is_member(waiter) else ()))
 
     def _is_member(self, peer: PeerId) -> bool:
         row = self._projection.node(peer)
         return row is not None and row.is_member
 
-    def _place(self, seeker: PeerId, waiter: PeerId) -> tuple[MeetingPlace, ...]:
+    def _make_place(self, seeker: PeerId, waiter: PeerId) -> tuple[MeetingPlace, ...]:
         """Makes a place at this node's own address. The token stays for a while, so that a waiting node need not begin again."""
         port, now_s = self._carrier.port if self._carrier is not None else 0, self._clock.now_s()
         if port in (0, DIALS_OUT):

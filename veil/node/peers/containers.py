@@ -1,4 +1,4 @@
-"""Exchanges with nodes of 0.8.0 how each container of an Instance fares. Later ones have that in the status record."""
+"""Exchanges container statuses with nodes of 0.8.0. Later releases send them in the status record."""
 
 import asyncio
 import logging
@@ -30,7 +30,7 @@ def _pause_s(status: InstanceStatus, containers: Reports) -> float:
     """While one container keeps a replica from being ready, the others can change without a new status."""
     if not containers:
         return ASKED_AGAIN_S
-    return WORDS_S if not status.ready and sum(not one.is_over for one in containers) > 1 else math.inf
+    return WORDS_S if not status.ready and sum(not container.is_over for container in containers) > 1 else math.inf
 
 
 class MeshContainers:
@@ -42,15 +42,15 @@ class MeshContainers:
         self._mesh = mesh
         self._access = access
         self._clock = clock
-        self._here = here
+        self._local_reports = here
         self._reports = reports
         self._asked: dict[ReplicaKey, tuple[InstanceStatus, float]] = {}
-        """By replica: at which status its winner was asked, and when it is asked again."""
+        """For each replica: the status that it had when its winner was last asked, and when to ask again."""
         mesh.serve(CONTAINERS, self._serve)
 
     async def sync(self) -> None:
         """Asks each winner for up to REPLICAS_MAX replicas. The next call asks for the rest."""
-        now_s, begun = self._clock.monotonic_s(), self._reports.begun()
+        now_s, begun = self._clock.monotonic_s(), self._reports.started_replicas()
         self._asked = {key: asked for key, asked in self._asked.items() if key in begun}
         due: dict[PeerId, dict[ReplicaKey, InstanceStatus]] = {}
         for key, (peer, status) in begun.items():
@@ -58,9 +58,9 @@ class MeshContainers:
             is_due = now_s >= again_s or not same(before, status) or key in self._reports.incomplete
             if is_due and self._mesh.peer_id in self._access.homes(key.namespace_id):
                 due.setdefault(peer, {})[key] = status
-        await asyncio.gather(*(self._learn(peer, statuses) for peer, statuses in due.items()))
+        await asyncio.gather(*(self._update_from(peer, statuses) for peer, statuses in due.items()))
 
-    async def _learn(self, peer: PeerId, statuses: Mapping[ReplicaKey, InstanceStatus]) -> None:
+    async def _update_from(self, peer: PeerId, statuses: Mapping[ReplicaKey, InstanceStatus]) -> None:
         keys = list(statuses)[:REPLICAS_MAX]
         answers = dict(zip(keys, await self._ask(peer, keys), strict=False))
         for key in keys:
@@ -73,7 +73,7 @@ class MeshContainers:
 
     async def _ask(self, peer: PeerId, keys: Sequence[ReplicaKey]) -> Sequence[Reports]:
         if peer == self._mesh.peer_id:
-            return list(map(self._here, keys))
+            return list(map(self._local_reports, keys))
         question = encode(ContainersQuestion(replicas=tuple(keys)))
         try:
             return decode(await self._mesh.request(peer, CONTAINERS, question, deadline_s=DEADLINE_S), ContainersAnswer).replicas
@@ -82,7 +82,9 @@ class MeshContainers:
             return ()
 
     async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
-        asked = decode(payload, ContainersQuestion).replicas
-        keys = [ReplicaKey(ObjectId(of), Generation(generation), replica) for of, generation, replica in asked]
-        found = (self._here(key) if self._access.told(CONTAINERS, peer, key.namespace_id) else () for key in keys)
-        return encode(ContainersAnswer(replicas=tuple(found)))
+        replicas = decode(payload, ContainersQuestion).replicas
+        keys = [
+            ReplicaKey(ObjectId(workload_id), Generation(generation), replica) for workload_id, generation, replica in replicas
+        ]
+        reports = (self._local_reports(key) if self._access.told(CONTAINERS, peer, key.namespace_id) else () for key in keys)
+        return encode(ContainersAnswer(replicas=tuple(reports)))

@@ -1,14 +1,15 @@
 """Marks a node down on the chain when all members see it dead. A running node removes its own mark.
 
-SWIM is each node's own view; a mark is the same for every reader, so that no round counts on a dead node and none waits for it.
-It takes operators of k organisations (:meth:`veil.chain.ports.Chain.mark_down`). Their signatures are collected by one member, in
-the order in which coordinators are ranked; the next one takes over a lease later. Who signs has looked for itself: SWIM says
-dead, for a whole lease, no lease of the node is left, and this node is not the one that is cut off. What is signed is the
-incarnation that died, or the one that the node itself last gave the registry, where that is higher: no node can put itself
-out of reach.
+SWIM is each node's own view. A mark is the same for every reader, so no round counts on a dead node or waits for it. A mark needs
+the signatures of operators of k organisations (:meth:`veil.chain.ports.Chain.mark_down`). Members take turns to collect them, in
+the order in which coordinators are ranked, one lease apart.
 
-The way back is the marked node's own: it answers in the mesh with a higher incarnation, and says that one to the registry.
-Signatures for lower ones are worth nothing afterwards.
+Each signer checks for itself that SWIM has reported the node dead for a whole lease, that no lease of the node is left, and that
+the signer is not the one that is cut off. It signs the incarnation that died, or one above the node's floor in the registry if
+that is higher, so that no node can make itself impossible to mark.
+
+A marked node returns by answering in the mesh with a higher incarnation, and sending that to the registry. Signatures for lower
+incarnations are invalid afterwards.
 """
 
 import asyncio
@@ -36,15 +37,15 @@ ASK_DEADLINE_S = 5.0
 
 MARKS_OF_PEER = 2
 MARKS_OF_PEER_PER_S = 1 / 3600
-"""One that comes and goes is marked twice at once, then once an hour: each mark is a transaction of this operator."""
+"""A node that comes and goes is marked twice in a burst, then once an hour: each mark costs this operator a transaction."""
 
 MARKS = 10
 MARKS_PER_S = 10 / 3600
-"""Of all nodes together: 10 at once, 10 an hour. What this member does not send any more, the next rank does."""
+"""Limits the marks of all nodes together: 10 in a burst, 10 an hour. Beyond that, the member of the next rank sends them."""
 
 RETURNS = 3
 RETURNS_PER_S = 1 / 600
-"""This node's own ways back: 3 at once, 6 an hour."""
+"""Limits how often this node removes its own mark: 3 times in a burst, 6 times an hour."""
 
 PEERS_MAX = 1024
 """Nodes whose marks are counted."""
@@ -57,7 +58,7 @@ class _Death:
     incarnation: int
     since_s: float
     ask_s: float = 0.0
-    """Not asked about again before then."""
+    """The earliest time of the next attempt to mark the member."""
     signed: tuple[int, bytes] | None = None
     """The incarnation that this operator signed, and its signature, once it was asked for."""
 
@@ -74,7 +75,7 @@ class DownMarks:
         self._chain = chain
         self._holds_lease = holds_lease
         self._deaths: dict[PeerId, _Death] = {}
-        self._marked: tuple[int, float] | None = None
+        self._own_mark: tuple[int, float] | None = None
         """The mark against this node, and since when it is seen (monotonic)."""
         self._marks = Buckets[PeerId](MARKS_OF_PEER, MARKS_OF_PEER_PER_S, PEERS_MAX, local.now)
         self._all_marks = Bucket.full(MARKS, MARKS_PER_S, local.now())
@@ -83,44 +84,44 @@ class DownMarks:
 
     async def sync(self) -> None:
         """Comes back if this node is marked; else marks the members that it is this node's turn to mark."""
-        members = self._look()
+        members = self._track_deaths()
         own = members.get(self._local.peer)
         if own is None or self._chain.standstill:
             return
         if own.down_incarnation is not None:
             await self._come_back(own.down_incarnation, members)
             return
-        self._marked = None
+        self._own_mark = None
         for peer in [peer for peer in self._deaths if self._is_due(peer, members)]:
             await self._mark(peer, members)
 
     # what is seen from here
 
-    def _look(self) -> dict[PeerId, NodeRow]:
-        """The registry's members; notes since when which of them are dead."""
+    def _track_deaths(self) -> dict[PeerId, NodeRow]:
+        """Notes since when each dead member has been dead, and returns all members of the registry."""
         rows = self._local.view.nodes()
         members = {row.peer: row for row in rows if row.proven and row.status in MEMBER_STATUSES}
         dead = {m.peer: m.incarnation for m in self._mesh.members() if m.state is PeerState.DEAD and m.peer in members}
         now_s = self._local.now()
         for peer, incarnation in dead.items():
-            known = self._deaths.get(peer)
-            if known is None or known.incarnation != incarnation:
+            death = self._deaths.get(peer)
+            if death is None or death.incarnation != incarnation:
                 self._deaths[peer] = _Death(incarnation, now_s)
         self._deaths = {peer: death for peer, death in self._deaths.items() if peer in dead}
         return members
 
-    def _alive(self, members: dict[PeerId, NodeRow]) -> set[PeerId]:
-        """Members that are up and not marked, this node included."""
+    def _live_members(self, members: dict[PeerId, NodeRow]) -> set[PeerId]:
+        """Returns the members that are up and not marked, this node included."""
         up = {member.peer for member in self._mesh.members() if member.state is PeerState.ALIVE}
         return {peer for peer in members.keys() & up if members[peer].down_incarnation is None} | {self._local.peer}
 
     def _is_cut_off(self, members: dict[PeerId, NodeRow]) -> bool:
-        """Whether this node sees no more than half of the members that are not marked: then it may be the one that is away."""
-        standing = {peer for peer, row in members.items() if row.down_incarnation is None} | {self._local.peer}
-        return 2 * len(self._alive(members)) <= len(standing)
+        """True if this node sees at most half of the unmarked members, so the fault may be its own."""
+        unmarked = {peer for peer, row in members.items() if row.down_incarnation is None} | {self._local.peer}
+        return 2 * len(self._live_members(members)) <= len(unmarked)
 
-    def _doubt(self, peer: PeerId, members: dict[PeerId, NodeRow]) -> str:
-        """Why this node does not sign that ``peer`` is dead; empty when it does."""
+    def _refusal_reason(self, peer: PeerId, members: dict[PeerId, NodeRow]) -> str:
+        """Returns why this node does not sign that ``peer`` is dead; empty if it does sign."""
         row, death = members.get(peer), self._deaths.get(peer)
         if row is None:
             return "NotMember"
@@ -137,32 +138,32 @@ class DownMarks:
     # marking
 
     def _is_due(self, peer: PeerId, members: dict[PeerId, NodeRow]) -> bool:
-        """Whether it is this node's turn: those ranked before it that are alive have had a lease each."""
+        """True if it is this node's turn to mark ``peer``: each live member ranked before it has had one lease to do so."""
         death, now_s, lease_s = self._deaths[peer], self._local.now(), self._local.settings.lease_s
-        if now_s < death.ask_s or self._doubt(peer, members):
+        if now_s < death.ask_s or self._refusal_reason(peer, members):
             return False
-        turn = list(self._ranked(peer, members)).index(self._local.peer)
+        turn = list(self._rank_signers(peer, members)).index(self._local.peer)
         return now_s - death.since_s >= (1 + turn) * lease_s
 
-    def _ranked(self, peer: PeerId, members: dict[PeerId, NodeRow]) -> Iterator[PeerId]:
-        """Those who may collect and sign, in the order of the shard that ``peer`` hashes to, newcomers last."""
-        ranking, alive = self._local.ranking, self._alive(members)
+    def _rank_signers(self, peer: PeerId, members: dict[PeerId, NodeRow]) -> Iterator[PeerId]:
+        """Yields the members that may collect and sign, in the order of the shard that ``peer`` hashes to, newcomers last."""
+        ranking, alive = self._local.ranking, self._live_members(members)
         order = ranking.ranks(shard_of(ObjectId(peer)), ranking.term())
-        yield from (one for one in order if one in alive)
+        yield from (signer for signer in order if signer in alive)
         yield from sorted(alive - set(order))
 
     async def _mark(self, peer: PeerId, members: dict[PeerId, NodeRow]) -> None:
-        """One try. What fails is tried again a lease later: nothing waits for it."""
+        """Tries once to mark ``peer`` down. After a failure, the next try is one lease later."""
         death, name = self._deaths[peer], peer_id_text(peer)[-8:]
         death.ask_s = self._local.now() + self._local.settings.lease_s
         try:
-            incarnation, needed = await self._incarnation(peer, death), await self._chain.down_signers()
-            found = {members[self._local.peer].organisation: await self._sign(peer, death, incarnation)}
-            await self._collect(found, peer, incarnation, needed, members)
-            if len(found) < needed:
-                log.info("%s seems dead, but only %d of %d organisations confirm it", name, len(found), needed)
-            elif not self._doubt(peer, self._look()) and self._may_pay(peer):
-                await self._chain.mark_down(peer, incarnation, list(found.values()))
+            incarnation, needed = await self._incarnation_to_sign(peer, death), await self._chain.down_signers()
+            signatures = {members[self._local.peer].organisation: await self._sign(peer, death, incarnation)}
+            await self._collect_signatures(signatures, peer, incarnation, needed, members)
+            if len(signatures) < needed:
+                log.info("%s seems dead, but only %d of %d organisations confirm it", name, len(signatures), needed)
+            elif not self._refusal_reason(peer, self._track_deaths()) and self._may_pay(peer):
+                await self._chain.mark_down(peer, incarnation, list(signatures.values()))
                 log.warning("%s is marked down at incarnation %d, by %d organisations", name, incarnation, needed)
         except Conflict as error:
             log.info("%s is not marked down: %s", name, error.message)
@@ -178,74 +179,77 @@ class DownMarks:
         self._marks.give_back(peer)
         return False
 
-    async def _incarnation(self, peer: PeerId, death: _Death) -> int:
-        """What is to be signed: the same for every member that sees this death."""
+    async def _incarnation_to_sign(self, peer: PeerId, death: _Death) -> int:
+        """Returns the incarnation to sign, which is the same for every member that sees this death."""
         return max(death.incarnation, await self._chain.down_floor(peer) + 1)
 
-    async def _collect(
-        self, found: dict[Address, bytes], peer: PeerId, incarnation: int, needed: int, members: dict[PeerId, NodeRow]
+    async def _collect_signatures(
+        self, signatures: dict[Address, bytes], peer: PeerId, incarnation: int, needed: int, members: dict[PeerId, NodeRow]
     ) -> None:
-        """Adds signatures to ``found``, by organisation, until ``needed`` have signed; each is verified."""
-        waiting = [one for one in self._ranked(peer, members) if one != self._local.peer]
-        while len(found) < needed and waiting:
+        """Adds signatures to ``signatures``, by organisation, until ``needed`` have signed; each is verified."""
+        waiting = [signer for signer in self._rank_signers(peer, members) if signer != self._local.peer]
+        while len(signatures) < needed and waiting:
             asked: dict[Address, PeerId] = {}
-            for one in waiting:
-                organisation = members[one].organisation
-                if organisation not in found and organisation not in asked and len(found) + len(asked) < needed:
-                    asked[organisation] = one
+            for signer in waiting:
+                organisation = members[signer].organisation
+                if organisation not in signatures and organisation not in asked and len(signatures) + len(asked) < needed:
+                    asked[organisation] = signer
             if not asked:
                 break
-            waiting = [one for one in waiting if one not in asked.values()]
-            answers = await asyncio.gather(*(self._ask(one, peer, incarnation) for one in asked.values()))
-            for (organisation, one), signature in zip(asked.items(), answers, strict=True):
-                if self._chain.mark_down_signer(peer, incarnation, signature) == members[one].operator:
-                    found[organisation] = signature
+            waiting = [signer for signer in waiting if signer not in asked.values()]
+            answers = await asyncio.gather(*(self._ask(signer, peer, incarnation) for signer in asked.values()))
+            for (organisation, signer), signature in zip(asked.items(), answers, strict=True):
+                if self._chain.mark_down_signer(peer, incarnation, signature) == members[signer].operator:
+                    signatures[organisation] = signature
                 elif signature:
-                    log.warning("%s gave a signature that is not its operator's", peer_id_text(one)[-8:])
+                    log.warning("%s gave a signature that is not its operator's", peer_id_text(signer)[-8:])
 
-    async def _ask(self, one: PeerId, peer: PeerId, incarnation: int) -> bytes:
+    async def _ask(self, signer: PeerId, peer: PeerId, incarnation: int) -> bytes:
         question = encode(MarkDownQuestion(peer=peer, incarnation=incarnation))
         try:
-            answer = decode(await self._mesh.request(one, MARK_DOWN, question, deadline_s=ASK_DEADLINE_S), MarkDownAnswer)
+            answer = decode(await self._mesh.request(signer, MARK_DOWN, question, deadline_s=ASK_DEADLINE_S), MarkDownAnswer)
         except VeilError as error:
-            log.info("%s does not report whether a node is dead: %s", peer_id_text(one)[-8:], error.message)
+            log.info("%s does not report whether a node is dead: %s", peer_id_text(signer)[-8:], error.message)
             return b""
         if answer.reason:
-            log.info("%s does not consider %s dead: %s", peer_id_text(one)[-8:], peer_id_text(peer)[-8:], answer.reason)
+            log.info("%s does not consider %s dead: %s", peer_id_text(signer)[-8:], peer_id_text(peer)[-8:], answer.reason)
         return answer.signature
 
     async def _sign(self, peer: PeerId, death: _Death, incarnation: int) -> bytes:
-        """Once for each death, however often it is asked for: a signer may be another machine."""
+        """Returns this operator's signature. It is cached for each death, because signing may need another machine."""
         if death.signed is None or death.signed[0] != incarnation:
             death.signed = incarnation, await self._chain.sign_mark_down(peer, incarnation)
         return death.signed[1]
 
     async def _serve(self, sender: PeerId, payload: bytes) -> bytes:
         question = decode(payload, MarkDownQuestion)
-        peer, members = PeerId(question.peer), self._look()
+        peer, members = PeerId(question.peer), self._track_deaths()
         if sender not in members or self._local.peer not in members:
             return encode(MarkDownAnswer(signature=b"", reason="NotMember"))
-        if doubt := self._doubt(peer, members):
-            return encode(MarkDownAnswer(signature=b"", reason=doubt))
+        if reason := self._refusal_reason(peer, members):
+            return encode(MarkDownAnswer(signature=b"", reason=reason))
         death = self._deaths[peer]
-        incarnation = await self._incarnation(peer, death)
-        if question.incarnation != incarnation or self._doubt(peer, self._look()):
+        incarnation = await self._incarnation_to_sign(peer, death)
+        if question.incarnation != incarnation or self._refusal_reason(peer, self._track_deaths()):
             return encode(MarkDownAnswer(signature=b"", reason="OtherIncarnation"))
         return encode(MarkDownAnswer(signature=await self._sign(peer, death, incarnation), reason=""))
 
     # the way back
 
     async def _come_back(self, marked: int, members: dict[PeerId, NodeRow]) -> None:
-        """With the incarnation that refuted the mark in the mesh; a lease later with the next one, if nobody there disputes it:
-        the mark then was not the mesh's. Not while this node is cut off: it would be marked again."""
+        """Removes this node's down mark, unless the node is cut off and would be marked again.
+
+        It uses the incarnation with which it refuted its death in the mesh. If the mesh has seen no such death, it waits for one
+        lease, and uses the incarnation after the marked one.
+        """
         now_s = self._local.now()
-        if self._marked is None or self._marked[0] != marked:
-            self._marked = (marked, now_s)
+        if self._own_mark is None or self._own_mark[0] != marked:
+            self._own_mark = (marked, now_s)
         own = next(member.incarnation for member in self._mesh.members() if member.peer == self._local.peer)
-        waited = now_s - self._marked[1] >= self._local.settings.lease_s
+        waited = now_s - self._own_mark[1] >= self._local.settings.lease_s
         if self._is_cut_off(members) or not (own > marked or waited) or not self._returns.take(1, now_s):
             return
-        self._marked = (marked, now_s)
+        self._own_mark = (marked, now_s)
         try:
             await self._chain.mark_up(self._local.peer, max(own, marked + 1))
             log.warning("this node was marked down at incarnation %d, and is back at %d", marked, max(own, marked + 1))

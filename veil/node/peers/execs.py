@@ -1,10 +1,10 @@
 """Commands run in an Instance's container wherever it is: in this node's runtime, or in the winner's over the mesh.
 
-A connection to one of its ports is such a session, too, and so is the end of one that begins anew.
+A connection to an Instance's port is a session too, and so is a restart.
 
-Over the mesh a session is a sequence of requests. Output is waited for in one while input goes in others; a session that nobody
-asks after for SESSION_IDLE_S is ended. A node that may do this is as good as in the container. So whether it may is looked up
-for every request, and the winner notes which node it was, and which user that node names.
+Over the mesh a session is a sequence of requests: one waits for output while others carry input. A session ends after
+SESSION_IDLE_S without a request for output. A session gives full access to the container, so the winner checks the permission at
+every request, and records the asking node and the user that it names.
 """
 
 import asyncio
@@ -55,7 +55,7 @@ INPUT = "exec-input/1"
 NEXT = "exec-next/1"
 SESSION_IDLE_S = 30.0
 SESSIONS_MAX = 256
-"""That all members together may have open here."""
+"""How many sessions all members together may have open here."""
 
 WAIT_S = 1.0
 """How long the winner waits for output before it answers with none."""
@@ -66,7 +66,7 @@ _Q = TypeVar("_Q", bound=Message)
 
 
 @dataclass(slots=True)
-class _Served:
+class _ServedSession:
     peer: PeerId
     namespace: NamespaceId
     session: ExecSession
@@ -75,7 +75,7 @@ class _Served:
 
 
 class MeshExecs:
-    """Implements the API's ExecSource, and serves other nodes' sessions. ``note`` is told of each that another node opens."""
+    """Implements the API's ExecSource, and serves other nodes' sessions. It calls ``note`` when another node opens one."""
 
     def __init__(
         self,
@@ -95,8 +95,8 @@ class MeshExecs:
         self._access = access
         self._holders = holders
         self._random = random
-        self._served: dict[bytes, _Served] = {}
-        self._shares = MemberSlots(SESSIONS_MAX, self._forget)
+        self._served: dict[bytes, _ServedSession] = {}
+        self._slots = MemberSlots(SESSIONS_MAX, self._forget)
         self._ending: set[asyncio.Task[None]] = set()
         for protocol, serve in (
             (OPEN, self._serve_open),
@@ -126,8 +126,8 @@ class MeshExecs:
             command=tuple(command),
             tty=tty,
         )
-        await _ask(self._mesh, peer, OPEN, self._named(question, user, peer))
-        return _Remote(self._mesh, peer, question.session)
+        await _ask(self._mesh, peer, OPEN, self._wrap_with_user(question, user, peer))
+        return _RemoteSession(self._mesh, peer, question.session)
 
     async def open_port(self, instance: Obj, port: int, *, user: str = "") -> ExecSession:
         """Connects to the Instance's ``port``.
@@ -140,11 +140,11 @@ class MeshExecs:
         question = PortOpen(
             session=self._random.bytes(16), object_id=key.object_id, generation=key.generation, replica=key.replica, port=port
         )
-        await _ask(self._mesh, peer, PORT, self._named(question, user, peer))
-        return _Remote(self._mesh, peer, question.session)
+        await _ask(self._mesh, peer, PORT, self._wrap_with_user(question, user, peer))
+        return _RemoteSession(self._mesh, peer, question.session)
 
     async def restart(self, instance: Obj, *, grace_s: int | None = None, user: str = "") -> ExecSession:
-        """Ends the Instance and begins it anew. Raises NotFound while the Instance is placed nowhere, Forbidden, Unavailable."""
+        """Restarts the Instance. Raises NotFound while the Instance is placed nowhere, Forbidden, Unavailable."""
         peer, key = await self._host_of(instance, RESTART), replica_of(instance)
         if peer == self._identity.peer_id:
             return self._sessions.restart(key, grace_s=grace_s)
@@ -155,8 +155,8 @@ class MeshExecs:
             replica=key.replica,
             grace_s=grace_s,
         )
-        await _ask(self._mesh, peer, RESTART, self._named(question, user, peer))
-        return _Remote(self._mesh, peer, question.session)
+        await _ask(self._mesh, peer, RESTART, self._wrap_with_user(question, user, peer))
+        return _RemoteSession(self._mesh, peer, question.session)
 
     async def add_ephemeral(self, instance: Obj, container: Obj, *, user: str = "") -> None:
         """Has the Instance's holder start a further container. Raises as :meth:`open_exec` does."""
@@ -167,7 +167,9 @@ class MeshExecs:
         feature = compatibility.EPHEMERAL_CONTAINERS
         if any(member.peer == peer and not knows(feature, member.metadata) for member in self._mesh.members()):
             raise InvalidInput(f"the pod's node runs a release before {feature.version}", hint="use `kubectl exec`")
-        await _ask(self._mesh, peer, EPHEMERAL, self._named(EphemeralAdd(*key, msgspec.json.encode(container)), user, peer))
+        await _ask(
+            self._mesh, peer, EPHEMERAL, self._wrap_with_user(EphemeralAdd(*key, msgspec.json.encode(container)), user, peer)
+        )
 
     async def attach(self, instance: Obj, container: str, *, user: str = "") -> ExecSession:
         """Attaches to an ephemeral container's program. Raises as :meth:`open_exec` does."""
@@ -175,8 +177,8 @@ class MeshExecs:
         if peer == self._identity.peer_id:
             return await self._sessions.attach(key, container)
         question = AttachOpen(self._random.bytes(16), *key, container)
-        await _ask(self._mesh, peer, ATTACH, self._named(question, user, peer))
-        return _Remote(self._mesh, peer, question.session)
+        await _ask(self._mesh, peer, ATTACH, self._wrap_with_user(question, user, peer))
+        return _RemoteSession(self._mesh, peer, question.session)
 
     async def _host_of(self, instance: Obj, protocol: str) -> PeerId:
         """Returns the Instance's holder. For an Instance that is shown here, this node's own agent knows whether it is."""
@@ -186,9 +188,9 @@ class MeshExecs:
         self._access.check(protocol, own, replica_of(instance).namespace_id)
         return (await self._holders.require(instance)).peer
 
-    def _named(self, question: Message, user: str, peer: PeerId) -> Message:
+    def _wrap_with_user(self, question: Message, user: str, peer: PeerId) -> Message:
         """Returns the question with its user's name, if there is one and ``peer`` can read it."""
-        if user and any(one.peer == peer and knows(compatibility.ROLES, one.metadata) for one in self._mesh.members()):
+        if user and any(member.peer == peer and knows(compatibility.ROLES, member.metadata) for member in self._mesh.members()):
             return ForUser(user=user[:USER_MAX_CHARS], question=encode(question))
         return question
 
@@ -201,22 +203,22 @@ class MeshExecs:
     # what others ask
 
     async def _serve_open(self, peer: PeerId, payload: bytes) -> ExecOutput:
-        question, user = _with_user(payload, ExecOpen)
+        question, user = _decode_with_user(payload, ExecOpen)
         key = self._admit(OPEN, peer, question)
         log.info("%s runs a command in %s", peer_id_text(peer), key.text)
         self._note(peer, key, "exec", user)
         opening = self._sessions.open_exec(key, question.container, question.command, tty=question.tty)
-        return await self._keep(question.session, peer, key, opening)
+        return await self._register(question.session, peer, key, opening)
 
     async def _serve_port(self, peer: PeerId, payload: bytes) -> ExecOutput:
-        question, user = _with_user(payload, PortOpen)
+        question, user = _decode_with_user(payload, PortOpen)
         key = self._admit(PORT, peer, question)
         log.info("%s connects to port %d of %s", peer_id_text(peer), question.port, key.text)
         self._note(peer, key, "portforward", user)
-        return await self._keep(question.session, peer, key, self._sessions.open_port(key, question.port))
+        return await self._register(question.session, peer, key, self._sessions.open_port(key, question.port))
 
     async def _serve_restart(self, peer: PeerId, payload: bytes) -> ExecOutput:
-        question, user = _with_user(payload, RestartOne)
+        question, user = _decode_with_user(payload, RestartOne)
         key = self._admit(RESTART, peer, question)
         log.info("%s restarts %s", peer_id_text(peer), key.text)
         self._note(peer, key, "restart", user)
@@ -224,10 +226,10 @@ class MeshExecs:
         async def begin() -> ExecSession:
             return self._sessions.restart(key, grace_s=question.grace_s)
 
-        return await self._keep(question.session, peer, key, begin())
+        return await self._register(question.session, peer, key, begin())
 
     async def _serve_ephemeral(self, peer: PeerId, payload: bytes) -> ExecOutput:
-        question, user = _with_user(payload, EphemeralAdd)
+        question, user = _decode_with_user(payload, EphemeralAdd)
         key = ReplicaKey(ObjectId(question.object_id), Generation(question.generation), question.replica)
         self._access.check(EPHEMERAL, peer, key.namespace_id)
         log.info("%s adds a container to %s", peer_id_text(peer), key.text)
@@ -240,45 +242,45 @@ class MeshExecs:
         return ExecOutput()
 
     async def _serve_attach(self, peer: PeerId, payload: bytes) -> ExecOutput:
-        question, user = _with_user(payload, AttachOpen)
+        question, user = _decode_with_user(payload, AttachOpen)
         key = self._admit(ATTACH, peer, question)
         log.info("%s attaches to a container of %s", peer_id_text(peer), key.text)
         self._note(peer, key, "attach", user)
-        return await self._keep(question.session, peer, key, self._sessions.attach(key, question.container))
+        return await self._register(question.session, peer, key, self._sessions.attach(key, question.container))
 
     def _admit(self, request: str, peer: PeerId, question: ExecOpen | PortOpen | RestartOne | AttachOpen) -> ReplicaKey:
-        """The replica that is meant, with a place for its session. Raises Forbidden, AlreadyExists, LimitExceeded."""
-        wanted = ObjectId(question.object_id)
-        self._access.check(request, peer, namespace_of(wanted))
-        self._shares.take(question.session, peer)
-        return ReplicaKey(wanted, Generation(question.generation), question.replica)
+        """Reserves a slot for the session, and returns the replica's key. Raises Forbidden, AlreadyExists, LimitExceeded."""
+        workload_id = ObjectId(question.object_id)
+        self._access.check(request, peer, namespace_of(workload_id))
+        self._slots.take(question.session, peer)
+        return ReplicaKey(workload_id, Generation(question.generation), question.replica)
 
-    async def _keep(self, name: bytes, peer: PeerId, key: ReplicaKey, opening: Awaitable[ExecSession]) -> ExecOutput:
-        """The session is served from now on, unless its place was given up while it began."""
+    async def _register(self, name: bytes, peer: PeerId, key: ReplicaKey, opening: Awaitable[ExecSession]) -> ExecOutput:
+        """Waits for the session to open, and serves it. Raises LimitExceeded if it has lost its slot meanwhile."""
         try:
             session = await opening
         except BaseException:
-            self._shares.leave(name)
+            self._slots.leave(name)
             raise
-        if not self._shares.has(name):
+        if not self._slots.has(name):
             await session.close()
             raise LimitExceeded(
                 "this session was closed to make room for other members' sessions", hint="close one of your other sessions"
             )
-        self._served[name] = _Served(peer, key.namespace_id, session, self._idle_timer(name))
+        self._served[name] = _ServedSession(peer, key.namespace_id, session, self._idle_timer(name))
         return ExecOutput()
 
     async def _serve_input(self, peer: PeerId, payload: bytes) -> ExecOutput:
-        given = decode(payload, ExecInput)
-        session = self._find(INPUT, given.session, peer).session
-        if given.columns and given.rows:
-            await session.resize(given.columns, given.rows)
-        if given.data:
-            await session.write(given.data)
-        if given.end:
+        message = decode(payload, ExecInput)
+        session = self._find(INPUT, message.session, peer).session
+        if message.columns and message.rows:
+            await session.resize(message.columns, message.rows)
+        if message.data:
+            await session.write(message.data)
+        if message.end:
             await session.end_input()
-        if given.close:
-            self._forget(given.session)
+        if message.close:
+            self._forget(message.session)
         return ExecOutput()
 
     async def _serve_next(self, peer: PeerId, payload: bytes) -> ExecOutput:
@@ -298,15 +300,15 @@ class MeshExecs:
             return ExecOutput(end=True, exit_code=code)
         return ExecOutput(stream=piece[0], data=piece[1])
 
-    def _find(self, request: str, name: bytes, peer: PeerId) -> _Served:
+    def _find(self, request: str, name: bytes, peer: PeerId) -> _ServedSession:
         served = self._served.get(name)
         if served is None or served.peer != peer:
             raise NotFound("no such session; it may have been idle for too long")
         self._check(request, name, served)
         return served
 
-    def _check(self, request: str, name: bytes, served: _Served) -> None:
-        """End a session whose node may not have it any more. Raises Forbidden."""
+    def _check(self, request: str, name: bytes, served: _ServedSession) -> None:
+        """Ends the session and raises Forbidden if its node has lost the permission."""
         try:
             self._access.check(request, served.peer, served.namespace)
         except Forbidden:
@@ -317,7 +319,7 @@ class MeshExecs:
         return asyncio.get_running_loop().call_later(SESSION_IDLE_S, self._forget, name)
 
     def _forget(self, name: bytes) -> None:
-        self._shares.leave(name)
+        self._slots.leave(name)
         served = self._served.pop(name, None)
         if served is None:
             return
@@ -329,14 +331,14 @@ class MeshExecs:
         task.add_done_callback(self._ending.discard)
 
 
-def _with_user(payload: bytes, kind: type[_Q]) -> tuple[_Q, str]:
+def _decode_with_user(payload: bytes, kind: type[_Q]) -> tuple[_Q, str]:
     """Returns a question, and its user's name if it has one. Raises WireInvalid."""
     outer = decode_one_of(payload, kind, ForUser)
     return (decode(outer.question, kind), outer.user) if isinstance(outer, ForUser) else (decode(payload, kind), "")
 
 
 def _with_errors(serve: Callable[[PeerId, bytes], Awaitable[ExecOutput]]) -> Callable[[PeerId, bytes], Awaitable[bytes]]:
-    """Errors of the house as answers: the mesh would only say that there was none."""
+    """Wraps a handler so that a VeilError is sent as its answer. The mesh would only report that no answer came."""
 
     async def answer(peer: PeerId, payload: bytes) -> bytes:
         try:
@@ -349,14 +351,14 @@ def _with_errors(serve: Callable[[PeerId, bytes], Awaitable[ExecOutput]]) -> Cal
 
 
 async def _ask(mesh: Mesh, peer: PeerId, protocol: str, question: Message) -> ExecOutput:
-    """Raises what the winner's answer says."""
+    """Returns the winner's answer, or raises the error that it contains."""
     output = decode(await mesh.request(peer, protocol, encode(question), deadline_s=DEADLINE_S), ExecOutput)
     if output.error:
         raise error_of_class(output.error, output.message, output.hint)
     return output
 
 
-class _Remote:
+class _RemoteSession:
     """Implements ExecSession over requests to the winner."""
 
     def __init__(self, mesh: Mesh, peer: PeerId, name: bytes) -> None:
@@ -391,12 +393,12 @@ class _Remote:
     async def close(self) -> None:
         await self._send(ExecInput(session=self._name, close=True))
 
-    async def _send(self, given: ExecInput) -> None:
-        """In order. What comes after the end is for nobody."""
+    async def _send(self, message: ExecInput) -> None:
+        """Sends input in order, and drops input that comes after the session's end."""
         async with self._sending:
             if self._code.done():
                 return
             try:
-                await _ask(self._mesh, self._peer, INPUT, given)
+                await _ask(self._mesh, self._peer, INPUT, message)
             except NotFound:
                 log.debug("a session has ended before its input")

@@ -1,8 +1,8 @@
 """The node reads the logs of an Instance wherever it runs: from its own agent, or from the winner over the mesh.
 
-A reading over the mesh is a sequence of requests; the winner keeps its place between them and forgets it when nobody asked for
-READER_IDLE_S. Whether the asking node may read is looked up for every piece. The nodes of one organisation read all that
-runs on each other.
+Over the mesh a log is read by a sequence of requests. The winner keeps the reader's position between them, and forgets it after
+READER_IDLE_S without a request. It checks the permission for every piece. The nodes of one organisation may read the logs of
+everything that runs on any of them.
 """
 
 import asyncio
@@ -16,7 +16,7 @@ from veil.api.streams.logs import ENDED
 from veil.errors import Forbidden, NotFound, VeilError
 from veil.identity import Identity
 from veil.mesh.ports import Mesh
-from veil.node.instances.location import placed  # noqa: TID251 - a question gives that node nothing, and viewers ask too
+from veil.node.instances.location import locate_instance  # noqa: TID251 - asking gives that node nothing, and viewers ask too
 from veil.node.peers.shares import MemberSlots
 from veil.types import Generation, LogOptions, NamespaceId, Obj, ObjectId, PeerId, Random, ReplicaKey, namespace_of
 from veil.wire import compatibility
@@ -32,7 +32,7 @@ OPEN_FOR_SITE = "site-logs/1"
 NEXT = "logs-next/1"
 READER_IDLE_S = 30.0
 READERS_MAX = 64
-"""That all members together may have open here."""
+"""How many logs all members together may have open here."""
 
 WAIT_S = 1.0
 """How long the winner waits for something new before it answers with nothing."""
@@ -60,21 +60,21 @@ class MeshLogs:
         self._access = access
         self._random = random
         self._readers: dict[bytes, _Reader] = {}
-        self._shares = MemberSlots(READERS_MAX, self._forget)
+        self._slots = MemberSlots(READERS_MAX, self._forget)
         mesh.serve(OPEN, self._serve_open)
         mesh.serve(OPEN_FOR_SITE, self._serve_site)
         mesh.serve(NEXT, self._serve_next)
 
     async def logs(self, instance: Obj, options: LogOptions) -> AsyncIterator[bytes]:
         """Yields the Instance's log in pieces. Raises NotFound while the Instance is placed nowhere, Forbidden, Unavailable."""
-        peer, key = placed(instance)
+        peer, key = locate_instance(instance)
         if peer == self._identity.peer_id:
             pieces = self._sessions.logs(key, options)
         else:
             if not self._is_sibling(peer):
                 self._access.check(OPEN, self._identity.peer_id, key.namespace_id)
             protocol = OPEN_FOR_SITE if options.for_site and self._serves_this_site(peer) else OPEN
-            pieces = self._remote(peer, protocol, log_open(self._random.bytes(16), key, options))
+            pieces = self._read_remote(peer, protocol, log_open(self._random.bytes(16), key, options))
         async for piece in pieces:
             yield piece
 
@@ -85,7 +85,7 @@ class MeshLogs:
         members = self._mesh.members() if self._is_sibling(peer) else ()
         return any(member.peer == peer and knows(compatibility.GUEST_RECORDS, member.metadata) for member in members)
 
-    async def _remote(self, peer: PeerId, protocol: str, question: LogOpen) -> AsyncIterator[bytes]:
+    async def _read_remote(self, peer: PeerId, protocol: str, question: LogOpen) -> AsyncIterator[bytes]:
         answer = await self._mesh.request(peer, protocol, encode(question), deadline_s=DEADLINE_S)
         while True:
             chunk = decode(answer, LogChunk)
@@ -102,36 +102,36 @@ class MeshLogs:
 
     async def _serve_open(self, peer: PeerId, payload: bytes, *, for_site: bool = False) -> bytes:
         question = decode(payload, LogOpen)
-        wanted = ObjectId(question.object_id)
+        workload_id = ObjectId(question.object_id)
         if not self._is_sibling(peer):
-            self._access.check(OPEN, peer, namespace_of(wanted))
-        self._shares.take(question.reader, peer)
+            self._access.check(OPEN, peer, namespace_of(workload_id))
+        self._slots.take(question.reader, peer)
         options = replace(question.options, for_site=for_site)
-        pieces = self._sessions.logs(ReplicaKey(wanted, Generation(question.generation), question.replica), options)
+        pieces = self._sessions.logs(ReplicaKey(workload_id, Generation(question.generation), question.replica), options)
         queue: asyncio.Queue[bytes | None] = asyncio.Queue(maxsize=4)
         task = asyncio.create_task(_pump(pieces, queue))
         self._readers[question.reader] = _Reader(
-            peer, namespace_of(wanted), for_site, queue, task, self._idle_timer(question.reader)
+            peer, namespace_of(workload_id), for_site, queue, task, self._idle_timer(question.reader)
         )
-        return await self._next(question.reader, peer)
+        return await self._answer_with_chunk(question.reader, peer)
 
     async def _serve_next(self, peer: PeerId, payload: bytes) -> bytes:
-        return await self._next(decode(payload, LogNext).reader, peer)
+        return await self._answer_with_chunk(decode(payload, LogNext).reader, peer)
 
-    async def _next(self, name: bytes, peer: PeerId) -> bytes:
+    async def _answer_with_chunk(self, name: bytes, peer: PeerId) -> bytes:
         reader = self._readers.get(name)
         if reader is None or reader.peer != peer:
             raise NotFound("no such log stream; it may have been idle for too long")
         reader.idle.cancel()
         reader.idle = self._idle_timer(name)
-        chunk = await self._chunk(name, reader)
+        chunk = await self._next_chunk(name, reader)
         if self._is_sibling(peer) or (not reader.for_site and self._access.told(NEXT, peer, reader.namespace)):
             return encode(chunk)
         self._forget(name)
         return encode(LogChunk(data=ENDED, end=True))
 
-    async def _chunk(self, name: bytes, reader: _Reader) -> LogChunk:
-        """The next one; an empty one when nothing new has come for WAIT_S."""
+    async def _next_chunk(self, name: bytes, reader: _Reader) -> LogChunk:
+        """Returns the next chunk, or an empty one if no output comes within WAIT_S."""
         try:
             async with asyncio.timeout(WAIT_S):
                 piece = await reader.queue.get()
@@ -148,7 +148,7 @@ class MeshLogs:
         return asyncio.get_running_loop().call_later(READER_IDLE_S, self._forget, name)
 
     def _forget(self, name: bytes) -> None:
-        self._shares.leave(name)
+        self._slots.leave(name)
         reader = self._readers.pop(name, None)
         if reader is not None:
             reader.idle.cancel()
@@ -163,7 +163,7 @@ class MeshLogs:
 
 
 async def _pump(pieces: AsyncIterator[bytes], queue: asyncio.Queue[bytes | None]) -> None:
-    """Fill ``queue`` with pieces of at most LOG_CHUNK_MAX_BYTES; None at the end. Cancelled, it waits for nobody to read."""
+    """Fills ``queue`` with pieces of at most LOG_CHUNK_MAX_BYTES, and then None. It puts nothing more once it is cancelled."""
     try:
         async for piece in pieces:
             for start in range(0, len(piece), LOG_CHUNK_MAX_BYTES):

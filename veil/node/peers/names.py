@@ -39,7 +39,7 @@ from veil.wire.peers.services import (
 )
 
 LISTED_S = 2.0
-"""How old the list of names may be that a home node gives; who is ready is always of now."""
+"""How old a home node's list of names may be. The readiness of replicas is always current."""
 
 READ_KINDS = ("Workload", "Service", "NetworkPolicy")
 
@@ -48,7 +48,7 @@ _Changes = Mapping[str, Mapping[str, Obj | None]]
 
 
 @dataclass(slots=True)
-class _Known:
+class _NamespaceCache:
     """Holds what was worked out of one namespace, and what has changed since."""
 
     name: str = ""
@@ -57,44 +57,44 @@ class _Known:
     read_s: float = -math.inf
     written: set[tuple[str, str]] | None = None
     """Kind and name of the objects that were written since; None if all have to be read."""
-    moved: set[ObjectId] = field(default_factory=set)
-    """The workloads of whose replicas something else was said since."""
+    changed_workloads: set[ObjectId] = field(default_factory=set)
+    """The workloads whose replicas have a new status since the last read."""
     policy_table: PolicyTable | None = None
     """None while the namespace has no NetworkPolicy."""
     policy_ids: set[ObjectId] = field(default_factory=set)
-    """The NetworkPolicies that the store had then."""
+    """The NetworkPolicies that the store had at the last read."""
     unanswered: set[str] = field(default_factory=set)
     """The names that have changed, or whose replicas have, since ``answer`` was made."""
     unshown: set[str] = field(default_factory=set)
-    """The same since :meth:`KnownNames.take_changed` was called."""
-    behind: dict[str, list[ObjectId]] = field(default_factory=dict)
+    """The names that have changed, or whose replicas have, since :meth:`KnownNames.take_changed` was called."""
+    workloads_of: dict[str, list[ObjectId]] = field(default_factory=dict)
     names_of: dict[ObjectId, set[str]] = field(default_factory=dict)
     """The workloads behind each name, and the names that lead to each workload."""
     services: SortedTable[NamedService] = field(default_factory=SortedTable)
     encoded: SortedTable[bytes] = field(default_factory=SortedTable)
-    """What ``answer`` was made of."""
+    """The encoded services from which ``answer`` was built."""
     answer: PreparedAnswer | None = None
     recent: RecentContents = field(default_factory=RecentContents)
     """The shared answers that other nodes were given."""
     standby: tuple[PreparedAnswer, bytes] | None = None
     """The StandbyNames, and the answer that they were made of."""
     unready: set[str] = field(default_factory=set)
-    """The names that also lead to replicas that only run."""
+    """The names that also lead to replicas that run but are not ready."""
 
-    def changed(self, names: Collection[str]) -> None:
+    def mark_changed(self, names: Collection[str]) -> None:
         self.unanswered.update(names)
         self.unshown.update(names)
 
-    def follow(self, name: str) -> None:
+    def index_name(self, name: str) -> None:
         """Notes which workloads the name leads to now."""
-        for of in self.behind.pop(name, ()):
-            self.names_of[of].remove(name)
-            if not self.names_of[of]:
-                del self.names_of[of]
+        for workload_id in self.workloads_of.pop(name, ()):
+            self.names_of[workload_id].remove(name)
+            if not self.names_of[workload_id]:
+                del self.names_of[workload_id]
         if name in self.table.names:
-            self.behind[name] = [object_id(self.name, one.workload) for one in self.table.names[name].workloads]
-            for of in self.behind[name]:
-                self.names_of.setdefault(of, set()).add(name)
+            self.workloads_of[name] = [object_id(self.name, backend.workload) for backend in self.table.names[name].workloads]
+            for workload_id in self.workloads_of[name]:
+                self.names_of.setdefault(workload_id, set()).add(name)
 
 
 class KnownNames:
@@ -105,190 +105,208 @@ class KnownNames:
         self._projection = projection
         self._holders = holders
         self._clock = clock
-        self._known: dict[NamespaceId, _Known] = {}
+        self._caches: dict[NamespaceId, _NamespaceCache] = {}
         self._ready: dict[tuple[ObjectId, bool], tuple[ReadyReplica, ...]] = {}
-        self._anchored: dict[NamespaceId, set[ObjectId]] = {}
-        """The NetworkPolicies that the chain has, by namespace, apart from the changes in ``_anchored_due``."""
-        self._anchored_due: set[ObjectId] = set()
-        projection.subscribe_objects(self._projected)
-        holders.subscribe(self._reported)
+        self._chain_policies: dict[NamespaceId, set[ObjectId]] = {}
+        """The NetworkPolicies that the chain has, by namespace, apart from the changes in ``_changed_policies``."""
+        self._changed_policies: set[ObjectId] = set()
+        projection.subscribe_objects(self._on_chain_change)
+        holders.subscribe(self._on_report)
         for kind in ("Namespace", *READ_KINDS):
-            store.subscribe(kind, self._stored)
+            store.subscribe(kind, self._on_store_event)
 
-    def _reported(self, of: ObjectId) -> None:
-        self._ready.pop((of, False), None)
-        self._ready.pop((of, True), None)
-        if (known := self._known.get(namespace_of(of))) is not None:
-            known.changed(known.names_of.get(of, ()))
-            known.moved.add(of)
+    def _on_report(self, workload_id: ObjectId) -> None:
+        self._ready.pop((workload_id, False), None)
+        self._ready.pop((workload_id, True), None)
+        if (cache := self._caches.get(namespace_of(workload_id))) is not None:
+            cache.mark_changed(cache.names_of.get(workload_id, ()))
+            cache.changed_workloads.add(workload_id)
 
-    def _stored(self, event: WatchEvent) -> None:
+    def _on_store_event(self, event: WatchEvent) -> None:
         kind, name = event.object["kind"], event.object["metadata"]["name"]
-        known = self._known.get(namespace_id(name) if kind == "Namespace" else _namespace_of(event.object))
-        if known is not None and known.written is not None and (is_task(event.object) or not event.is_of_status):
-            known.written.add((kind, name))
+        cache = self._caches.get(namespace_id(name) if kind == "Namespace" else _namespace_of(event.object))
+        if cache is not None and cache.written is not None and (is_task(event.object) or not event.is_of_status):
+            cache.written.add((kind, name))
 
-    def _projected(self, key: Key) -> None:
+    def _on_chain_change(self, key: Key) -> None:
         if key[0] == KINDS["NetworkPolicy"]:
-            self._anchored_due.add(key[1])
+            self._changed_policies.add(key[1])
 
-    def _anchored_policies(self, namespace: NamespaceId) -> set[ObjectId]:
-        while self._anchored_due:
-            of = self._anchored_due.pop()
-            row, ids = self._projection.object(KINDS["NetworkPolicy"], of), self._anchored.setdefault(namespace_of(of), set())
+    def _policies_on_chain(self, namespace: NamespaceId) -> set[ObjectId]:
+        while self._changed_policies:
+            policy_id = self._changed_policies.pop()
+            row, ids = (
+                self._projection.object(KINDS["NetworkPolicy"], policy_id),
+                self._chain_policies.setdefault(namespace_of(policy_id), set()),
+            )
             if row is not None and not row.deleting:
-                ids.add(of)
+                ids.add(policy_id)
             else:
-                ids.discard(of)
+                ids.discard(policy_id)
             if not ids:
-                del self._anchored[namespace_of(of)]
-        return self._anchored.get(namespace, set())
+                del self._chain_policies[namespace_of(policy_id)]
+        return self._chain_policies.get(namespace, set())
 
     def forget_all_but(self, home: PeerId) -> None:
         """Forgets the namespaces of which ``home`` is no home node any more."""
-        self._known = {of: known for of, known in self._known.items() if home in self._projection.namespace(of).homes}
+        self._caches = {
+            namespace: cache for namespace, cache in self._caches.items() if home in self._projection.namespace(namespace).homes
+        }
 
     def runs(self, peer: PeerId, namespace: NamespaceId) -> bool:
         """True if ``peer`` holds a replica of one of the namespace's workloads."""
         workloads = self._store.grouped("Workload", object_of)
-        return any(namespace_of(of) == namespace and workloads.of(of) for of in self._holders.held_by(peer))
+        return any(
+            namespace_of(workload_id) == namespace and workloads.of(workload_id) for workload_id in self._holders.held_by(peer)
+        )
 
-    def ready(self, of: ObjectId, unready: bool) -> tuple[ReadyReplica, ...]:
+    def ready(self, workload_id: ObjectId, unready: bool) -> tuple[ReadyReplica, ...]:
         """Returns a workload's ready replicas, as their holders report. ``unready``: also those that only run."""
-        found = self._ready.get((of, unready)) or tuple(
+        replicas = self._ready.get((workload_id, unready)) or tuple(
             ReadyReplica(peer=holder.peer, generation=key.generation, replica=key.replica)
-            for key, (holder, status) in sorted(self._holders.places_of(of).items())
+            for key, (holder, status) in sorted(self._holders.places_of(workload_id).items())
             if status.ready or (unready and status.phase == "Running")
         )
-        if found:
-            self._ready[of, unready] = found
-        return found
+        if replicas:
+            self._ready[workload_id, unready] = replicas
+        return replicas
 
     def answer(self, namespace: NamespaceId) -> PreparedAnswer:
-        """Returns what all who may ask are told; the same object for as long as that stays the same."""
-        known = self._current(namespace)
-        for name in known.unanswered:
-            listed = known.table.names.get(name)
-            if (name in known.unready) != (listed is not None and listed.unready):
-                known.unready ^= {name}
-                known.standby = None
-            service = None if listed is None else self._service(known.name, listed)
-            if known.encoded.put(name, None if service is None else encode(service)):
-                known.services.put(name, service)
-                known.answer = None
-        known.unanswered.clear()
-        if known.answer is None:
-            known.answer = PreparedAnswer(
-                known.services.values[:SERVICES_MAX], known.encoded.values[:SERVICES_MAX], known.policies
+        """Returns the answer for all nodes that may ask. It is the same object until its content changes."""
+        cache = self._current_cache(namespace)
+        for name in cache.unanswered:
+            listed = cache.table.names.get(name)
+            if (name in cache.unready) != (listed is not None and listed.unready):
+                cache.unready ^= {name}
+                cache.standby = None
+            service = None if listed is None else self._service(cache.name, listed)
+            if cache.encoded.put(name, None if service is None else encode(service)):
+                cache.services.put(name, service)
+                cache.answer = None
+        cache.unanswered.clear()
+        if cache.answer is None:
+            cache.answer = PreparedAnswer(
+                cache.services.values[:SERVICES_MAX], cache.encoded.values[:SERVICES_MAX], cache.policies
             )
-        return known.answer
+        return cache.answer
 
-    def patch(self, namespace: NamespaceId, known: bytes) -> Patch:
-        """Returns what leads from the shared answer with the digest ``known`` to the present one."""
-        answer, recent = self.answer(namespace), self._known[namespace].recent
+    def patch(self, namespace: NamespaceId, known_digest: bytes) -> Patch:
+        """Returns what leads from the shared answer with the digest ``known_digest`` to the present one."""
+        answer, recent = self.answer(namespace), self._caches[namespace].recent
         recent.advance(answer.shared_pieces, answer.shared_digest)
-        return recent.patch(known)
+        return recent.patch(known_digest)
 
     def standby(self, namespace: NamespaceId) -> bytes:
         """Returns the namespace's StandbyNames."""
-        answer, known = self.answer(namespace), self._known[namespace]
-        if known.standby is None or known.standby[0] is not answer:
+        answer, cache = self.answer(namespace), self._caches[namespace]
+        if cache.standby is None or cache.standby[0] is not answer:
             policies = decode(answer.policies, NamespacePolicies) if answer.policies else None
-            names = StandbyNames(answer.services, tuple(sorted(known.unready))[:SERVICES_MAX], policies)
-            known.standby = answer, encode(with_replicas(names, known.name, ()))
-        return known.standby[1]
+            names = StandbyNames(answer.services, tuple(sorted(cache.unready))[:SERVICES_MAX], policies)
+            cache.standby = answer, encode(with_replicas(names, cache.name, ()))
+        return cache.standby[1]
 
-    def _service(self, namespace: str, one: Listed) -> NamedService:
+    def _service(self, namespace: str, listed: Listed) -> NamedService:
         return NamedService(
-            name=one.name,
-            ports=one.ports[:SERVICE_PORTS_MAX],
-            udp_ports=one.udp_ports[:SERVICE_PORTS_MAX],
-            named=tuple(PortName(name=port.name, protocol=port.protocol, port=port.port) for port in one.called[:NAMED_MAX]),
-            workloads=tuple(self._workload(namespace, behind, one.unready) for behind in one.workloads[:SERVICE_WORKLOADS_MAX]),
+            name=listed.name,
+            ports=listed.ports[:SERVICE_PORTS_MAX],
+            udp_ports=listed.udp_ports[:SERVICE_PORTS_MAX],
+            named=tuple(PortName(name=port.name, protocol=port.protocol, port=port.port) for port in listed.called[:NAMED_MAX]),
+            workloads=tuple(
+                self._workload(namespace, backend, listed.unready) for backend in listed.workloads[:SERVICE_WORKLOADS_MAX]
+            ),
         )
 
-    def _workload(self, namespace: str, behind: WorkloadPorts, unready: bool) -> ServiceWorkload:
-        ready = self.ready(object_id(namespace, behind.workload), unready)
-        fields = behind.workload, behind.targets[:SERVICE_PORTS_MAX], behind.udp_targets[:SERVICE_PORTS_MAX], ready
-        return HeadlessWorkload(*fields, behind.hostname) if behind.is_headless else ServiceWorkload(*fields)
+    def _workload(self, namespace: str, backend: WorkloadPorts, unready: bool) -> ServiceWorkload:
+        ready = self.ready(object_id(namespace, backend.workload), unready)
+        fields = backend.workload, backend.targets[:SERVICE_PORTS_MAX], backend.udp_targets[:SERVICE_PORTS_MAX], ready
+        return HeadlessWorkload(*fields, backend.hostname) if backend.is_headless else ServiceWorkload(*fields)
 
     def find(self, namespace: NamespaceId, name: str) -> Listed | None:
         """Returns what the name leads to, as of LISTED_S ago at most."""
-        return self._current(namespace).table.names.get(name)
+        return self._current_cache(namespace).table.names.get(name)
 
     def fault(self, namespace: NamespaceId, name: str) -> ServiceFault | None:
         """Returns what is wrong with the Service of that name."""
-        table = (known := self._current(namespace)).table
+        table = (cache := self._current_cache(namespace)).table
         if name not in table.services or name not in table.names:
             return None
-        is_open = opens_unlisted(self._store.find("Namespace", "", known.name))
-        return fault_of(table.services[name], [table.workloads[of] for of in table.names[name].selected], open_inside=is_open)
+        is_open = opens_unlisted(self._store.find("Namespace", "", cache.name))
+        return fault_of(
+            table.services[name], [table.workloads[workload] for workload in table.names[name].selected], open_inside=is_open
+        )
 
     def take_changed(self, namespace: NamespaceId) -> set[str]:
         """Returns the names of which something may be different since the last call."""
-        known = self._current(namespace)
-        changed, known.unshown = known.unshown, set()
+        cache = self._current_cache(namespace)
+        changed, cache.unshown = cache.unshown, set()
         return changed
 
-    def _current(self, namespace: NamespaceId) -> _Known:
-        known = self._known.get(namespace) or self._known.setdefault(namespace, _Known())
-        if self._clock.monotonic_s() - known.read_s >= LISTED_S:
-            written, known.written = known.written, None  # after an error, all objects are read
-            if written is None or not known.name or ("Namespace", known.name) in written:
-                objects = self._start_over(namespace, known)
+    def _current_cache(self, namespace: NamespaceId) -> _NamespaceCache:
+        cache = self._caches.get(namespace) or self._caches.setdefault(namespace, _NamespaceCache())
+        if self._clock.monotonic_s() - cache.read_s >= LISTED_S:
+            written, cache.written = cache.written, None  # after an error, all objects are read
+            if written is None or not cache.name or ("Namespace", cache.name) in written:
+                objects = self._start_over(namespace, cache)
             else:
-                objects = {
-                    kind: {name: self._named(self._store.find(kind, known.name, name)) for of, name in written if of == kind}
-                    for kind in READ_KINDS
-                }
-            self._follow(known, known.table.update(objects["Workload"], objects["Service"]))
-            if (policies := self._read_policies(namespace, known, objects)) != known.policies:
-                known.policies, known.answer = policies, None
-            known.read_s, known.written, known.moved = self._clock.monotonic_s(), set(), set()
-        return known
+                objects = self._read_written(cache.name, written)
+            self._index_names(cache, cache.table.update(objects["Workload"], objects["Service"]))
+            if (policies := self._read_policies(namespace, cache, objects)) != cache.policies:
+                cache.policies, cache.answer = policies, None
+            cache.read_s, cache.written, cache.changed_workloads = self._clock.monotonic_s(), set(), set()
+        return cache
 
-    def _start_over(self, namespace: NamespaceId, known: _Known) -> _Changes:
-        """Empties the tables, and returns all objects."""
-        objects = {kind: self._objects(kind, namespace) for kind in READ_KINDS}
-        known.name = next((str(one["metadata"]["namespace"]) for each in objects.values() for one in each.values()), "")
-        known.table, known.policy_table, known.policy_ids = NameTable(), None, set()
-        self._follow(known, [*known.behind])
+    def _read_written(self, namespace: str, written: set[tuple[str, str]]) -> _Changes:
+        objects: dict[str, dict[str, Obj | None]] = {kind: {} for kind in READ_KINDS}
+        for kind, name in written:
+            if kind in objects:
+                objects[kind][name] = self._unless_idle_task(self._store.find(kind, namespace, name))
         return objects
 
-    def _follow(self, known: _Known, concerned: Collection[str]) -> None:
-        known.changed(concerned)
-        for name in concerned:
-            known.follow(name)
+    def _start_over(self, namespace: NamespaceId, cache: _NamespaceCache) -> _Changes:
+        """Empties the tables, and returns all objects."""
+        objects = {kind: self._objects(kind, namespace) for kind in READ_KINDS}
+        cache.name = next((str(obj["metadata"]["namespace"]) for by_name in objects.values() for obj in by_name.values()), "")
+        cache.table, cache.policy_table, cache.policy_ids = NameTable(), None, set()
+        self._index_names(cache, [*cache.workloads_of])
+        return objects
 
-    def _read_policies(self, namespace: NamespaceId, known: _Known, objects: _Changes) -> EncodedPolicies | None:
+    def _index_names(self, cache: _NamespaceCache, names: Collection[str]) -> None:
+        cache.mark_changed(names)
+        for name in names:
+            cache.index_name(name)
+
+    def _read_policies(self, namespace: NamespaceId, cache: _NamespaceCache, objects: _Changes) -> EncodedPolicies | None:
         """A NetworkPolicy that is on the chain and not here yet counts as one that cannot be read."""
         policies = objects["NetworkPolicy"]
-        known.policy_ids.difference_update(object_id(known.name, name) for name in policies)
-        known.policy_ids.update(object_id(known.name, name) for name, policy in policies.items() if policy is not None)
-        unread = len(self._anchored_policies(namespace) - known.policy_ids)
-        if not known.policy_ids and not unread:
-            known.policy_table = None
+        cache.policy_ids.difference_update(object_id(cache.name, name) for name in policies)
+        cache.policy_ids.update(object_id(cache.name, name) for name, policy in policies.items() if policy is not None)
+        unread = len(self._policies_on_chain(namespace) - cache.policy_ids)
+        if not cache.policy_ids and not unread:
+            cache.policy_table = None
             return None
-        if known.policy_table is None:
-            known.policy_table = PolicyTable(known.name, partial(self._runners, known.name))
-            return known.policy_table.update(self._objects("Workload", namespace), policies, unread=unread)
+        if cache.policy_table is None:
+            cache.policy_table = PolicyTable(cache.name, partial(self._runners, cache.name))
+            return cache.policy_table.update(self._objects("Workload", namespace), policies, unread=unread)
         by_id = self._store.grouped("Workload", object_of)
-        moved = {str(one["metadata"]["name"]): self._named(one) for of in known.moved for one in by_id.of(of)}
-        return known.policy_table.update({**objects["Workload"], **moved}, policies, unread=unread)
+        workloads = dict(objects["Workload"])
+        for workload_id in cache.changed_workloads:
+            for workload in by_id.of(workload_id):
+                workloads[str(workload["metadata"]["name"])] = self._unless_idle_task(workload)
+        return cache.policy_table.update(workloads, policies, unread=unread)
 
     def _runners(self, namespace: str, workload: str) -> tuple[PeerId, ...]:
         """Returns the nodes that hold a workload's replicas."""
         return tuple(sorted({holder.peer for holder, _ in self._holders.places_of(object_id(namespace, workload)).values()}))
 
-    def _named(self, obj: Obj | None) -> Obj | None:
-        """A task has a name only while it has a slot: thousands that wait or have ended would push other names out."""
+    def _unless_idle_task(self, obj: Obj | None) -> Obj | None:
+        """Returns ``obj``, or None for a task without a slot: thousands that wait or have ended would push other names out."""
         return None if obj is not None and is_task(obj) and not self._holders.places_of(object_of(obj)) else obj
 
     def _objects(self, kind: str, namespace: NamespaceId) -> dict[str, Obj]:
         return {
-            str(one["metadata"]["name"]): one
-            for one in self._store.grouped(kind, _namespace_of).of(namespace)
-            if self._named(one)
+            str(obj["metadata"]["name"]): obj
+            for obj in self._store.grouped(kind, _namespace_of).of(namespace)
+            if self._unless_idle_task(obj)
         }
 
 

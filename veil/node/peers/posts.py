@@ -25,7 +25,7 @@ log = logging.getLogger(__name__)
 POST = "ceremony-post/1"
 
 DEADLINE_S = 30.0
-"""For one piece: a connection over a neighbour, and a slow line."""
+"""How long one piece may take. It allows for a relayed connection on a slow line."""
 
 SERVED_BYTES_PER_S = 64 * 1024 * 1024
 """A reader that asks for more waits: the mesh limits the size of a peer's requests, but not that of the answers."""
@@ -43,7 +43,7 @@ class MeshPosts:
         self._directory = directory
         self._shelf = PostShelf(directory)
         self._socket = directory / SOCKET
-        self._served: Buckets[PeerId] = Buckets(SERVED_BYTES_PER_S, SERVED_BYTES_PER_S, READERS_MAX, clock.monotonic_s)
+        self._rate_limits: Buckets[PeerId] = Buckets(SERVED_BYTES_PER_S, SERVED_BYTES_PER_S, READERS_MAX, clock.monotonic_s)
         self._server: asyncio.Server | None = None
         self._commands: set[asyncio.Task[None]] = set()
         mesh.serve(POST, self._serve)
@@ -72,17 +72,17 @@ class MeshPosts:
         question = decode(payload, PostQuestion, max_bytes=QUESTION_MAX_BYTES)
         if (piece := await asyncio.to_thread(self._shelf.piece, question, peer)) is None:
             return b""
-        if owed_s := self._served.spend(peer, len(piece.data)):
+        if owed_s := self._rate_limits.spend(peer, len(piece.data)):
             await asyncio.sleep(owed_s)
         return encode(piece)
 
     def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        task = asyncio.create_task(self._attend(reader, writer), name="a ceremony's command")
+        task = asyncio.create_task(self._serve_command(reader, writer), name="a ceremony's command")
         self._commands.add(task)
         task.add_done_callback(self._commands.discard)
         task.add_done_callback(lambda _: writer.close())
 
-    async def _attend(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def _serve_command(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with suppress(OSError, EOFError, WireInvalid):  # the command has ended, or is none
             while True:
                 kind, body = await receive_frame(reader, PEER_ID_BYTES + QUESTION_MAX_BYTES)

@@ -1,6 +1,6 @@
-"""The node finds out where other nodes take connections to their Instances, and whether it gets there.
+"""Finds out where other nodes accept connections to their Instances, and whether this node reaches them there.
 
-The port is asked of the node itself; at which addresses it is, the mesh has found out. One that lets nobody in is called
+Each node reports its own port, and the mesh knows its addresses. A node that accepts no connection is asked to call back
 (:mod:`veil.node.peers.callbacks`).
 """
 
@@ -28,7 +28,7 @@ ASK_DEADLINE_S = 5.0
 CONNECT_S = 3.0
 
 PATIENCE_S = 1.0
-"""What is known goes on to programs after it, even if some nodes have not answered yet."""
+"""How long to wait for other nodes before programs get the addresses that are known so far."""
 
 
 async def answers(host: str, port: int) -> bool:
@@ -64,72 +64,70 @@ class Reachability:
         self._port = port
         self._local = local
         self._answers = answers
-        self._known: dict[PeerId, tuple[ServiceAddress, float]] = {}
-        self._closed: dict[PeerId, str] = {}
-        self._looking: dict[PeerId, asyncio.Task[None]] = {}
-        self.call: Callable[[PeerId], Awaitable[ServiceAddress | None]] = _nobody
-        """Asks a node that cannot be dialled to wait where this one gets to, and says where that is."""
+        self._addresses: dict[PeerId, tuple[ServiceAddress, float]] = {}
+        self._unreachable: dict[PeerId, str] = {}
+        self._lookups: dict[PeerId, asyncio.Task[None]] = {}
+        self.call: Callable[[PeerId], Awaitable[ServiceAddress | None]] = _no_callback
+        """Asks a node that cannot be dialled to wait at a place that this node reaches, and returns its address."""
         mesh.serve(SERVICE_PORT, self._serve)
 
     @property
     def closed(self) -> list[str]:
-        """Returns the nodes with Instances that programs here look for and that accept no connection, each with where that was
-        tried.
-        """
-        return sorted(self._closed.values())
+        """The nodes that programs here need and cannot connect to, each with the addresses that were tried."""
+        return sorted(self._unreachable.values())
 
     async def find(self, peers: Iterable[PeerId]) -> list[ServiceAddress]:
         """Returns the addresses of ``peers``, as far as they are known within PATIENCE_S."""
         wanted = [*peers]
         for peer in wanted:
-            if peer not in self._looking and self._is_due(peer):
-                self._looking[peer] = asyncio.create_task(self._look(peer))
-        if looking := [self._looking[peer] for peer in wanted if peer in self._looking]:
-            await asyncio.wait(looking, timeout=PATIENCE_S)
-        self._closed = {peer: where for peer, where in self._closed.items() if peer in wanted}
-        return [self._known[peer][0] for peer in wanted if peer in self._known]
+            if peer not in self._lookups and self._is_due(peer):
+                self._lookups[peer] = asyncio.create_task(self._look_up(peer))
+        if lookups := [self._lookups[peer] for peer in wanted if peer in self._lookups]:
+            await asyncio.wait(lookups, timeout=PATIENCE_S)
+        self._unreachable = {peer: where for peer, where in self._unreachable.items() if peer in wanted}
+        return [self._addresses[peer][0] for peer in wanted if peer in self._addresses]
 
-    async def of(self, peer: PeerId) -> ServiceAddress | None:
+    async def address_of(self, peer: PeerId) -> ServiceAddress | None:
         """Returns the address of one node, however long it takes to find."""
-        if peer not in self._looking and self._is_due(peer):
-            self._looking[peer] = asyncio.create_task(self._look(peer))
-        if peer in self._looking:
-            await asyncio.wait([self._looking[peer]])
-        return self._known[peer][0] if peer in self._known else None
+        if peer not in self._lookups and self._is_due(peer):
+            self._lookups[peer] = asyncio.create_task(self._look_up(peer))
+        if peer in self._lookups:
+            await asyncio.wait([self._lookups[peer]])
+        return self._addresses[peer][0] if peer in self._addresses else None
 
     def _is_due(self, peer: PeerId) -> bool:
-        known = self._known.get(peer)
-        return known is None or peer in self._closed or self._clock.monotonic_s() - known[1] >= ADDRESS_S
+        cached = self._addresses.get(peer)
+        return cached is None or peer in self._unreachable or self._clock.monotonic_s() - cached[1] >= ADDRESS_S
 
-    async def _look(self, peer: PeerId) -> None:
+    async def _look_up(self, peer: PeerId) -> None:
         try:
             if not (port := await self._port_of(peer)):
-                self._closed.pop(peer, None)
+                self._unreachable.pop(peer, None)
                 return
-            address = ServiceAddress(peer=peer, hosts=await self.found(peer) if port != DIALS_OUT else (), port=port)
+            address = ServiceAddress(peer=peer, hosts=await self.locate(peer) if port != DIALS_OUT else (), port=port)
             if not await self._is_open(address.hosts, address.port):
-                called = await self.call(peer)
-                if called is None:
+                meeting_address = await self.call(peer)
+                if meeting_address is None:
                     where = ", ".join(f"{host}:{address.port}" for host in address.hosts) or "no address"
-                    self._closed[peer] = f"{self._name(peer)} ({where})"
-                    self._known[peer] = address, self._clock.monotonic_s()
+                    self._unreachable[peer] = f"{self._name(peer)} ({where})"
+                    self._addresses[peer] = address, self._clock.monotonic_s()
                     return
-                address = called
-            self._closed.pop(peer, None)
-            self._known[peer] = address, self._clock.monotonic_s()
+                address = meeting_address
+            self._unreachable.pop(peer, None)
+            self._addresses[peer] = address, self._clock.monotonic_s()
         except VeilError as error:
             log.debug("%s does not report where it accepts connections: %s", peer_id_text(peer)[-8:], error.message)
         finally:
-            del self._looking[peer]
+            del self._lookups[peer]
 
     async def reaches(self, peer: PeerId, port: int) -> bool:
-        """True if ``peer`` takes connections for services at ``port``, by its own word, and this node gets there."""
+        """True if ``peer`` confirms that ``port`` is its port for services, and this node can connect to it."""
         try:
             if await self._port_of(peer) != port:
                 return False
         except VeilError:
             return False
-        return await self._is_open(await self.found(peer), port)
+        return await self._is_open(await self.locate(peer), port)
 
     async def _port_of(self, peer: PeerId) -> int:
         return decode(await self._mesh.request(peer, SERVICE_PORT, b"", deadline_s=ASK_DEADLINE_S), ServicePortReply).port
@@ -137,18 +135,18 @@ class Reachability:
     async def _is_open(self, hosts: Iterable[str], port: int) -> bool:
         return port != DIALS_OUT and any(await asyncio.gather(*(self._answers(host, port) for host in hosts)))
 
-    async def found(self, peer: PeerId) -> tuple[str, ...]:
-        """Returns where the mesh has found ``peer``: what it says of itself may be another node's machine, or this one."""
+    async def locate(self, peer: PeerId) -> tuple[str, ...]:
+        """Returns the hosts at which the mesh has found ``peer``. An address that it merely claims may be another machine's."""
         try:
             return await self._mesh.locate(peer)
         except VeilError:
             return ()
 
-    def published(self, peer: PeerId) -> tuple[str, ...]:
-        """Returns where others reach ``peer``, in its operator's words."""
+    def published_hosts(self, peer: PeerId) -> tuple[str, ...]:
+        """Returns the hosts that the operator of ``peer`` has published in the registry."""
         row = self._projection.node(peer)
-        said = row.info.addresses if row is not None and row.info is not None else ()
-        hosts = [parse_place(text).host for text in said if self._local or leads_away(text)]
+        addresses = row.info.addresses if row is not None and row.info is not None else ()
+        hosts = [parse_place(text).host for text in addresses if self._local or leads_away(text)]
         return tuple(dict.fromkeys(hosts))
 
     def _name(self, peer: PeerId) -> str:
@@ -159,5 +157,5 @@ class Reachability:
         return encode(ServicePortReply(port=self._port()))
 
 
-async def _nobody(_: PeerId) -> None:
+async def _no_callback(_: PeerId) -> None:
     return None

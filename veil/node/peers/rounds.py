@@ -23,7 +23,8 @@ DEADLINE_S = 3.0
 class MeshRounds:
     """Implements the API's RoundSource, and answers other nodes.
 
-    ``noted`` gives what this node coordinated of a workload, ``coordinators`` who may coordinate it now.
+    ``noted`` returns the rounds of a workload that this node coordinated. ``coordinators`` returns the nodes that may coordinate
+    it now.
     """
 
     def __init__(
@@ -45,53 +46,54 @@ class MeshRounds:
     async def rounds(self, namespace: str, workload: str) -> list[Obj]:
         """Returns the workload's rounds, the newest first.
 
-        Of a coordinator that does not answer, or has restarted, there is nothing.
+        The rounds of a coordinator that does not answer, or has restarted, are missing.
         """
-        wanted = object_id(namespace, workload)
-        others = [peer for peer in self._coordinators(wanted) if peer != self._identity.peer_id]
-        answers = await asyncio.gather(*(self._ask(peer, wanted) for peer in others))
-        notes = [(self._identity.peer_id, note) for note in self._own(wanted)]
-        notes += [(peer, note) for peer, found in zip(others, answers, strict=True) for note in found]
-        return [self._shown(*one) for one in sorted(notes, key=lambda one: (one[1].opened_s, one[1].round), reverse=True)]
+        workload_id = object_id(namespace, workload)
+        others = [peer for peer in self._coordinators(workload_id) if peer != self._identity.peer_id]
+        answers = await asyncio.gather(*(self._ask(peer, workload_id) for peer in others))
+        notes = [(self._identity.peer_id, note) for note in self._own_notes(workload_id)]
+        notes += [(peer, note) for peer, answer in zip(others, answers, strict=True) for note in answer]
+        notes.sort(key=lambda entry: (entry[1].opened_s, entry[1].round), reverse=True)
+        return [self._format_round(coordinator, note) for coordinator, note in notes]
 
-    async def _ask(self, peer: PeerId, wanted: ObjectId) -> tuple[RoundNote, ...]:
+    async def _ask(self, peer: PeerId, workload_id: ObjectId) -> tuple[RoundNote, ...]:
         try:
-            answer = await self._mesh.request(peer, ROUNDS, encode(RoundsQuestion(object_id=wanted)), deadline_s=DEADLINE_S)
+            answer = await self._mesh.request(peer, ROUNDS, encode(RoundsQuestion(object_id=workload_id)), deadline_s=DEADLINE_S)
             return decode(answer, RoundsAnswer).notes
         except VeilError as error:
             log.info("%s reports nothing about a workload's rounds: %s", peer_id_text(peer)[-8:], error.message)
             return ()
 
     async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
-        wanted = ObjectId(decode(payload, RoundsQuestion).object_id)
-        self._view.access.check(ROUNDS, peer, namespace_of(wanted))
-        return encode(RoundsAnswer(notes=self._own(wanted)))
+        workload_id = ObjectId(decode(payload, RoundsQuestion).object_id)
+        self._view.access.check(ROUNDS, peer, namespace_of(workload_id))
+        return encode(RoundsAnswer(notes=self._own_notes(workload_id)))
 
-    def _own(self, wanted: ObjectId) -> tuple[RoundNote, ...]:
-        return tuple(_message(noted) for noted in self._noted(wanted)[-NOTES_MAX:])
+    def _own_notes(self, workload_id: ObjectId) -> tuple[RoundNote, ...]:
+        return tuple(_to_message(noted) for noted in self._noted(workload_id)[-NOTES_MAX:])
 
-    def _shown(self, coordinator: PeerId, note: RoundNote) -> Obj:
-        steps = sorted(note.steps_ms.items(), key=lambda one: one[1])
+    def _format_round(self, coordinator: PeerId, note: RoundNote) -> Obj:
+        steps = sorted(note.steps_ms.items(), key=lambda step: step[1])
         return {
             "round": note.round.hex(),
-            "coordinator": self._named(coordinator),
+            "coordinator": self._describe_node(coordinator),
             "generation": note.generation,
             "replicas": list(note.replicas),
             "epoch": note.epoch,
             "openedAt": rfc3339(note.opened_s),
             "candidates": note.candidates,
-            "leftOut": [{**self._named(PeerId(peer)), "reason": reason} for peer, reason in note.left_out],
+            "leftOut": [{**self._describe_node(PeerId(peer)), "reason": reason} for peer, reason in note.left_out],
             "steps": [{"step": step, "afterMilliseconds": after} for step, after in steps],
             "outcome": note.outcome,
             "message": note.message,
         }
 
-    def _named(self, peer: PeerId) -> Obj:
+    def _describe_node(self, peer: PeerId) -> Obj:
         row = next((row for row in self._view.nodes() if row.peer == peer), None)
         return {"node": row.name if row else "", "peer": peer_id_text(peer)}
 
 
-def _message(noted: Noted) -> RoundNote:
+def _to_message(noted: Noted) -> RoundNote:
     return RoundNote(
         round=noted.round,
         generation=noted.generation,

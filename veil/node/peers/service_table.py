@@ -29,8 +29,8 @@ class ServiceTable:
         self._spec_of = spec_of
         self._services = SortedTable[Service]()
         self._answer: Sequence[NamedService] = ()
-        self._named: dict[str, NamedService] = {}
-        self._leading = LabelIndex()
+        self._by_name: dict[str, NamedService] = {}
+        self._names_by_workload = LabelIndex()
         """The names, by the workloads that they lead to."""
         self._ranked: set[str] = set()
         """The names that lead to a workload with ranks. They share one limit, so a change of one can concern the others."""
@@ -39,7 +39,7 @@ class ServiceTable:
         for service in remembered:
             self._put(service.name, service)
             self._due.add(service.name)
-        self._entered = set(self._due)
+        self._with_entrance = set(self._due)
         """The names that may have an entrance."""
 
     @property
@@ -49,37 +49,43 @@ class ServiceTable:
 
     def note_written(self, workload: str) -> None:
         """Has the next :meth:`follow` read the workload's spec again."""
-        self._due.update(self._leading.of((LABEL_WORKLOAD, workload)))
+        self._due.update(self._names_by_workload.of((LABEL_WORKLOAD, workload)))
 
     def follow(self, answer: Sequence[NamedService]) -> None:
         """Accepts the newest answer, which has no name twice. Call :meth:`open` afterwards."""
-        for name, one in differences(self._answer, answer, lambda one: one.name).items():
+        for name, service in differences(self._answer, answer, lambda service: service.name).items():
             self._due.add(name)
-            self._leading.put(name, [(LABEL_WORKLOAD, of.name) for of in one.workloads] if one else [])
-            if one is None:
-                del self._named[name]
+            self._names_by_workload.put(
+                name, [(LABEL_WORKLOAD, workload.name) for workload in service.workloads] if service else []
+            )
+            if service is None:
+                del self._by_name[name]
             else:
-                self._named[name] = one
+                self._by_name[name] = service
         self._answer = answer
         self._share_ranks()
         for name in self._due:
-            self._put(name, self._service(self._named[name]) if name in self._named else None)
+            self._put(name, self._to_carrier_service(self._by_name[name]) if name in self._by_name else None)
         self._due.clear()
 
-    def open(self, entered: Mapping[str, Obj]) -> None:
+    def open(self, entrances: Mapping[str, Obj]) -> None:
         """Gives exactly these Services, by name, the ports of this machine at which clients from outside reach them."""
-        self._entered.update(entered)
-        for name in self._entered:
+        self._with_entrance.update(entrances)
+        for name in self._with_entrance:
             if (service := self._services.get(name)) is not None:
-                self._services.put(name, _opened(service, entered.get(name)))
-        self._entered = set(entered)
+                self._services.put(name, _with_entrance_ports(service, entrances.get(name)))
+        self._with_entrance = set(entrances)
 
     def _share_ranks(self) -> None:
-        due = (self._named[name] for name in self._due if name in self._named)
-        ranked = {one.name for one in due if any(ranks_of(self._spec_of(of.name)) for of in one.workloads)}
+        due = (self._by_name[name] for name in self._due if name in self._by_name)
+        ranked = {
+            service.name for service in due if any(ranks_of(self._spec_of(workload.name)) for workload in service.workloads)
+        }
         if ranked or not self._ranked.isdisjoint(self._due):
             ranked |= self._ranked - self._due
-            ranks = early_names(((name, of.name) for name in sorted(ranked) for of in self._named[name].workloads), self._spec_of)
+            ranks = early_names(
+                ((name, workload.name) for name in sorted(ranked) for workload in self._by_name[name].workloads), self._spec_of
+            )
             self._due.update(name for (name, _), _ in ranks.items() ^ self._ranks.items())
             self._ranked, self._ranks = ranked, ranks
 
@@ -91,35 +97,35 @@ class ServiceTable:
                 del self.peers[peer]
         self._services.put(name, service)
 
-    def _service(self, one: NamedService) -> Service:
+    def _to_carrier_service(self, service: NamedService) -> Service:
         return Service(
             namespace=self._namespace,
-            name=one.name,
-            ports=one.ports,
-            udp_ports=one.udp_ports,
-            called=tuple((port.name, port.protocol, port.port) for port in one.named),
+            name=service.name,
+            ports=service.ports,
+            udp_ports=service.udp_ports,
+            called=tuple((port.name, port.protocol, port.port) for port in service.named),
             workloads=tuple(
                 ServiceBackend(
-                    name=of.name,
-                    object_id=object_id(self._namespace, of.name),
-                    targets=of.targets,
-                    udp_targets=of.udp_targets,
-                    ready=tuple(Replica(ready.peer, ready.generation, ready.replica) for ready in of.ready),
-                    ranks=self._ranks.get((one.name, of.name), 0),
-                    is_headless=isinstance(of, HeadlessWorkload),
-                    hostname=of.hostname if isinstance(of, HeadlessWorkload) else None,
+                    name=workload.name,
+                    object_id=object_id(self._namespace, workload.name),
+                    targets=workload.targets,
+                    udp_targets=workload.udp_targets,
+                    ready=tuple(Replica(ready.peer, ready.generation, ready.replica) for ready in workload.ready),
+                    ranks=self._ranks.get((service.name, workload.name), 0),
+                    is_headless=isinstance(workload, HeadlessWorkload),
+                    hostname=workload.hostname if isinstance(workload, HeadlessWorkload) else None,
                 )
-                for of in one.workloads
+                for workload in service.workloads
             ),
         )
 
 
 def _peers_of(service: Service | None) -> list[PeerId]:
-    return [PeerId(one.peer) for of in service.workloads for one in of.ready] if service else []
+    return [PeerId(replica.peer) for workload in service.workloads for replica in workload.ready] if service else []
 
 
-def _opened(service: Service, entered: Obj | None) -> Service:
-    if entered is None:
+def _with_entrance_ports(service: Service, manifest: Obj | None) -> Service:
+    if manifest is None:
         return structs.replace(service, entrance=False, node_ports=())
-    known = [(at, port) for at, port in node_ports_of(entered) if port in service.ports]
-    return structs.replace(service, entrance=entered["spec"]["type"] == "LoadBalancer", node_ports=tuple(known))
+    node_ports = [(node_port, port) for node_port, port in node_ports_of(manifest) if port in service.ports]
+    return structs.replace(service, entrance=manifest["spec"]["type"] == "LoadBalancer", node_ports=tuple(node_ports))

@@ -51,7 +51,7 @@ NOTHING = PreparedAnswer(None, (), None).encoded(None)
 """The whole answer to a node that runs nothing of the namespace, or knows it all."""
 
 PERIOD_S = 5.0
-"""As often as winners tell home nodes."""
+"""How often home nodes are asked. Winners renew their leases there at the same rate."""
 
 NAMED_KINDS = ("Service", "Workload")
 
@@ -62,11 +62,11 @@ RETURN_S = 60
 """How long the committee's holders still count once a home node answers again: they need that time to get tickets."""
 
 OPENED_S = 15.0
-"""How long the process that serves Instances has to open a port, before it is said to be taken."""
+"""How long the carrier has to open a port before the port is reported as taken."""
 
 
 @dataclass(frozen=True, slots=True)
-class _Heard:
+class _HomeAnswer:
     """Holds what a home node last answered about one namespace."""
 
     services: tuple[NamedService, ...]
@@ -74,7 +74,7 @@ class _Heard:
     policies: bytes
     """NamespacePolicies; empty for none."""
     digest: bytes = b""
-    """Of the whole answer as it came; empty if it came as a patch."""
+    """The digest of the whole answer as it came; empty if it came as a patch."""
     shared: bytes = b""
     """The shared answer, to which the next patch refers; empty if no patch came."""
     shared_digest: bytes = b""
@@ -82,8 +82,8 @@ class _Heard:
     """The nodes that hold a replica of the namespace; None if no patch came."""
 
     @classmethod
-    def of(cls, answer: ServicesAnswer, ticket: Signed | None) -> "_Heard":
-        distinct = {one.name: one for one in answer.services or ()}
+    def from_message(cls, answer: ServicesAnswer, ticket: Signed | None) -> "_HomeAnswer":
+        distinct = {service.name: service for service in answer.services or ()}
         return cls(tuple(distinct.values()), ticket, encode(answer.policies) if answer.policies is not None else b"")
 
 
@@ -114,33 +114,33 @@ class ServiceDirectory:
         self._carrier = carrier
         self._reachability = reachability
         self._access = access
-        self._heard: dict[str, _Heard] = {}
+        self._answers: dict[str, _HomeAnswer] = {}
         self.ask_committee: Callable[[NamespaceId, CommitteeView | None], Awaitable[CommitteeView | None]] | None = None
         self.is_listening = False
-        """True while this node has just started, and would leave holders out. Those who ask keep what they have."""
+        """True while this node has just started, and its answers would leave holders out. Asking nodes keep their last answer."""
         self._views: dict[str, tuple[CommitteeView, int]] = {}
         """What the committee last said of silent namespaces, and until when its holders count."""
         self._tables: dict[str, ServiceTable] = {}
         self._tries: dict[str, int] = {}
-        self._narrowed: dict[str, bytes] = {}
-        """The policies of when it was called last."""
+        self._applied_policies: dict[str, bytes] = {}
+        """The policies of each namespace when the carrier's ``narrow`` was last called."""
         self._silent: set[str] = set()
         """Namespaces of which no home node answers."""
-        self._entered_s: dict[tuple[str, str], float] = {}
+        self._entrance_since_s: dict[tuple[str, str], float] = {}
         """Since when clients from outside are to reach a Service here."""
         self._due: set[tuple[str, str]] = set()
         """The Services and Workloads whose conditions may be outdated, by namespace and name."""
         self._viewpoints: dict[str, tuple[bool, bool]] = {}
         """Whether this node was a home node of each namespace, and whether that was silent, when conditions were shown."""
         for kind in NAMED_KINDS:
-            store.subscribe(kind, self._stored)
+            store.subscribe(kind, self._on_store_event)
         if carrier is not None:
             carrier.is_narrowed = lambda name: self._has_policies(namespace_id(name))
         member.mesh.serve(SERVICES, self._serve)
         member.mesh.serve(WHOLE_SERVICES, self._serve_whole)
 
-    def _stored(self, event: WatchEvent) -> None:
-        namespace, name = _called(event.object)
+    def _on_store_event(self, event: WatchEvent) -> None:
+        namespace, name = _full_name(event.object)
         self._due.add((namespace, name))
         if event.object["kind"] == "Workload" and namespace in self._tables and not event.is_of_status:
             self._tables[namespace].note_written(name)
@@ -148,25 +148,25 @@ class ServiceDirectory:
     @property
     def waits(self) -> bool:
         """True if home nodes have not answered yet for a namespace that is new here: its Instance may look for others now."""
-        return any(name not in self._heard and tries < TRIES_MAX for name, tries in self._tries.items())
+        return any(name not in self._answers and tries < TRIES_MAX for name, tries in self._tries.items())
 
     async def sync(self) -> None:
         """Asks for every namespace that has an Instance here, and tells the services' process what is known by then."""
         self._names.forget_all_but(self._identity.peer_id)
-        entered = self._entered()
+        entrances = self._services_with_entrance()
         if self._carrier is None:
-            self._show(entered, set())
+            self._update_statuses(entrances, set())
             return
         names = sorted(
-            {one.namespace for one in self._carrier.served}
+            {instance.namespace for instance in self._carrier.served}
             | {site.namespace for site in self._carrier.sites}
-            | {namespace for namespace, _ in entered}
+            | {namespace for namespace, _ in entrances}
         )
-        self._heard = {name: heard for name, heard in self._heard.items() if name in names}
+        self._answers = {name: home_answer for name, home_answer in self._answers.items() if name in names}
         self._views = {name: view for name, view in self._views.items() if name in names}
         self._tries = {name: self._tries.get(name, 0) + 1 for name in names}
         await asyncio.gather(*map(self._ask, names))
-        self._follow(names, entered)
+        self._update_tables(names, entrances)
         services = tuple(chain.from_iterable(table.services for table in self._tables.values()))
         blocks = {name: self._blocks(name) for name in names}
         peers = {peer for name in names for peer in (*self._tables[name].peers, *map(PeerId, blocks[name].values()))}
@@ -179,97 +179,106 @@ class ServiceDirectory:
             services=services,
             peer_addresses=addresses,
         )
-        self._show(entered, self._carrier.host_ports)
-        if (policies := {one.name: one.policies for one in self._carrier.spaces if one.policies}) != self._narrowed:
+        self._update_statuses(entrances, self._carrier.host_ports)
+        if (
+            policies := {space.name: space.policies for space in self._carrier.spaces if space.policies}
+        ) != self._applied_policies:
             self._carrier.narrow()
-            self._narrowed = policies
+            self._applied_policies = policies
 
     def _has_policies(self, namespace: NamespaceId) -> bool:
         rows = self._projection.objects(KINDS["NetworkPolicy"])
         return any(namespace_of(row.object_id) == namespace and not row.deleting for row in rows)
 
-    def _show(self, entered: Mapping[tuple[str, str], Obj], ports: set[int]) -> None:
-        """Tell users whether names lead anywhere, and at which addresses services are reached from outside: this node's, once all
-        their ports are open."""
+    def _update_statuses(self, entrances: Mapping[tuple[str, str], Obj], ports: set[int]) -> None:
+        """Shows whether each name leads to a replica, and this node's addresses on each LoadBalancer whose ports are open."""
         now_s = self._clock.monotonic_s()
-        self._due.update(self._entered_s, entered)
+        self._due.update(self._entrance_since_s, entrances)
         self._note_changes()
-        self._entered_s = {called: self._entered_s.get(called, now_s) for called in entered}
+        self._entrance_since_s = {full_name: self._entrance_since_s.get(full_name, now_s) for full_name in entrances}
         hosts = [
             {"ip" if host[-1:].isdigit() or ":" in host else "hostname": host}
-            for host in self._reachability.published(self._identity.peer_id)
+            for host in self._reachability.published_hosts(self._identity.peer_id)
         ]
         taken: dict[int, str] = {}
         for obj in self._due_objects("Service"):
-            called = _called(obj)
+            full_name = _full_name(obj)
             own, others = _entrances_of(obj)
-            wanted, is_entered = own | others, called in entered
-            is_open = is_entered and bool(own) and own <= ports
+            wanted, has_entrance = own | others, full_name in entrances
+            is_open = has_entrance and bool(own) and own <= ports
             status: Obj = {"loadBalancer": {"ingress": hosts}} if is_open and hosts else {}
-            said = {name_conditions.REACHABLE: self._reached(obj), name_conditions.ENTRANCE: None}
-            if is_entered and wanted and self._carrier is not None and self._carrier.port == DIALS_OUT:
-                said[name_conditions.ENTRANCE] = name_conditions.NameCondition(False, name_conditions.HOME_DIALS_OUT, NO_ENTRANCE)
-            elif is_entered and wanted and (wanted <= ports or now_s - self._entered_s[called] > OPENED_S):
-                said[name_conditions.ENTRANCE] = name_conditions.of_entrance(
-                    wanted, ports, {one: taken[one] for one in wanted & taken.keys()}
+            conditions = {name_conditions.REACHABLE: self._reachable_condition(obj), name_conditions.ENTRANCE: None}
+            if has_entrance and wanted and self._carrier is not None and self._carrier.port == DIALS_OUT:
+                conditions[name_conditions.ENTRANCE] = name_conditions.NameCondition(
+                    False, name_conditions.HOME_DIALS_OUT, NO_ENTRANCE
                 )
-            if is_entered:
-                taken = dict.fromkeys(wanted, "/".join(called)) | taken
-            self._say(obj, status, said)
+            elif has_entrance and wanted and (wanted <= ports or now_s - self._entrance_since_s[full_name] > OPENED_S):
+                conditions[name_conditions.ENTRANCE] = name_conditions.entrance_condition(
+                    wanted, ports, {port: taken[port] for port in wanted & taken.keys()}
+                )
+            if has_entrance:
+                taken = dict.fromkeys(wanted, "/".join(full_name)) | taken
+            self._write_status(obj, status, conditions)
         for obj in self._due_objects("Workload"):
-            self._say(obj, obj.get("status") or {}, {name_conditions.REACHABLE: self._reached(obj)})
+            self._write_status(obj, obj.get("status") or {}, {name_conditions.REACHABLE: self._reachable_condition(obj)})
         self._due.clear()
 
     def _note_changes(self) -> None:
         """Makes the objects due whose names have changed, and all of a namespace that this node sees in another way."""
         before, viewpoints = self._viewpoints, {}
         for namespace in {namespace for kind in NAMED_KINDS for namespace in self._store.namespaces(kind)}:
-            of = namespace_id(namespace)
-            is_home = self._identity.peer_id in self._projection.namespace(of).homes
+            space_id = namespace_id(namespace)
+            is_home = self._identity.peer_id in self._projection.namespace(space_id).homes
             viewpoints[namespace] = is_home, not is_home and namespace in self._silent
             if viewpoints[namespace] != before.get(namespace):
-                self._due.update(_called(obj) for kind in NAMED_KINDS for obj in self._store.list(kind, namespace))
-            self._due.update((namespace, name) for name in (self._names.take_changed(of) if is_home else ()))
+                self._due.update(_full_name(obj) for kind in NAMED_KINDS for obj in self._store.list(kind, namespace))
+            self._due.update((namespace, name) for name in (self._names.take_changed(space_id) if is_home else ()))
         self._viewpoints = viewpoints
 
     def _due_objects(self, kind: str) -> list[Obj]:
-        return [obj for called in sorted(self._due) if (obj := self._store.find(kind, *called)) is not None]
+        return [obj for full_name in sorted(self._due) if (obj := self._store.find(kind, *full_name)) is not None]
 
-    def _say(self, obj: Obj, status: Obj, said: Mapping[str, name_conditions.NameCondition | None]) -> None:
+    def _write_status(self, obj: Obj, status: Obj, conditions: Mapping[str, name_conditions.NameCondition | None]) -> None:
         before = obj.get("status") or {}
         kept = {"conditions": before["conditions"]} if "conditions" in before else {}
-        status = name_conditions.with_conditions(status | kept, said, rfc3339(self._clock.now_s()))
+        status = name_conditions.with_conditions(status | kept, conditions, rfc3339(self._clock.now_s()))
         if before != status:
             self._store.put({**obj, "status": status})
 
-    def _reached(self, obj: Obj) -> name_conditions.NameCondition | None:
-        """Whether a Service's or a workload's name leads anywhere; None where it has no name, or this node cannot tell."""
-        namespace, name = _called(obj)
-        of = namespace_id(namespace)
-        if self._identity.peer_id not in self._projection.namespace(of).homes:
-            return name_conditions.of_silence(namespace) if namespace in self._silent else None
-        if (found := self._names.find(of, name)) is None or (obj["kind"] == "Workload" and is_to_end(obj.get("spec") or {})):
+    def _reachable_condition(self, obj: Obj) -> name_conditions.NameCondition | None:
+        """Returns whether a Service's or a workload's name leads anywhere; None if it has no name, or this node cannot tell."""
+        namespace, name = _full_name(obj)
+        space_id = namespace_id(namespace)
+        if self._identity.peer_id not in self._projection.namespace(space_id).homes:
+            return name_conditions.silent_homes_condition(namespace) if namespace in self._silent else None
+        if (listed := self._names.find(space_id, name)) is None or (
+            obj["kind"] == "Workload" and is_to_end(obj.get("spec") or {})
+        ):
             return None
-        ready = sum(len(self._names.ready(object_id(namespace, one.workload), found.unready)) for one in found.workloads)
-        return name_conditions.of_name(name, ready, self._names.fault(of, name) if obj["kind"] == "Service" else None)
+        ready = sum(
+            len(self._names.ready(object_id(namespace, backend.workload), listed.unready)) for backend in listed.workloads
+        )
+        return name_conditions.name_condition(
+            name, ready, self._names.fault(space_id, name) if obj["kind"] == "Service" else None
+        )
 
-    def _entered(self) -> dict[tuple[str, str], Obj]:
-        """Services that clients from outside reach here, by namespace and name: this is a home node, and their owner's."""
-        found = {}
-        for obj in self._store.grouped("Service", _opens).of(True):
-            namespace, name = _called(obj)
-            of = object_id(namespace, name)
-            is_home = self._identity.peer_id in self._projection.namespace(namespace_of(of)).homes
-            if is_home and self._access.is_own(self._identity.peer_id, namespace_of(of)):
-                found[namespace, name] = obj
-        return found
+    def _services_with_entrance(self) -> dict[tuple[str, str], Obj]:
+        """Returns the Services that outside clients reach here: this node is their home node, and belongs to their owner."""
+        services = {}
+        for obj in self._store.grouped("Service", _is_exposed).of(True):
+            namespace, name = _full_name(obj)
+            service_id = object_id(namespace, name)
+            is_home = self._identity.peer_id in self._projection.namespace(namespace_of(service_id)).homes
+            if is_home and self._access.is_own(self._identity.peer_id, namespace_of(service_id)):
+                services[namespace, name] = obj
+        return services
 
     # asking
 
     async def _ask(self, name: str) -> None:
         """Asks the first home node that answers, or else the committee."""
         self._silent.add(name)
-        if await self._is_answered(name):
+        if await self._ask_home_nodes(name):
             self._silent.discard(name)
             self._views.pop(name, None)
         elif self.ask_committee is not None:
@@ -285,32 +294,33 @@ class ServiceDirectory:
         namespace, names = namespace_id(name), with_replicas(view.names, name, view.replicas)
         policies = names.policies or (CLOSED if self._has_policies(namespace) else None)
         ticket = None if self._last_space(name).ticket else self._ticket(namespace, self._identity.peer_id)
-        heard = _Heard.of(ServicesAnswer(services=names.services, policies=policies, ticket=None), ticket)
-        self._heard[name] = replace(heard, runners=view.holders)
+        home_answer = _HomeAnswer.from_message(ServicesAnswer(services=names.services, policies=policies, ticket=None), ticket)
+        self._answers[name] = replace(home_answer, runners=view.holders)
 
-    async def _is_answered(self, name: str) -> bool:
-        namespace, before = namespace_id(name), self._heard.get(name)
+    async def _ask_home_nodes(self, name: str) -> bool:
+        """Stores the answer of the first home node that gives one. Returns False if none does."""
+        namespace, before = namespace_id(name), self._answers.get(name)
         homes = self._projection.namespace(namespace).homes
         if self._identity.peer_id in homes:
             answer = self._names.answer(namespace)
             ticket, runners = self._ticket(namespace, self._identity.peer_id), tuple(self._holders.runners_of(namespace))
-            self._heard[name] = _Heard(answer.services, ticket, answer.policies, runners=runners)
+            self._answers[name] = _HomeAnswer(answer.services, ticket, answer.policies, runners=runners)
             return True
         alive = {member.peer for member in self._mesh.members() if member.state is PeerState.ALIVE}
         aside = standing_aside(self._mesh.members())
         for home in sorted((home for home in homes if home in alive), key=lambda home: home in aside):
             try:
-                heard = await self._fetch(home, namespace, before)
+                home_answer = await self._fetch(home, namespace, before)
             except VeilError as error:
                 log.debug("%s does not report the services in %s: %s", peer_id_text(home)[-8:], name, error.message)
                 continue
-            if heard is not None:
-                self._heard[name] = heard
-            if heard is not None or (before is not None and before.digest):
+            if home_answer is not None:
+                self._answers[name] = home_answer
+            if home_answer is not None or (before is not None and before.digest):
                 return True
         return False
 
-    async def _fetch(self, home: PeerId, namespace: NamespaceId, before: _Heard | None) -> _Heard | None:
+    async def _fetch(self, home: PeerId, namespace: NamespaceId, before: _HomeAnswer | None) -> _HomeAnswer | None:
         """Returns what ``home`` answers, or None if it has nothing to add. Raises VeilError.
 
         The node asks for the whole answer if it gets no patch that fits. Both requests share one deadline, so that a silent
@@ -326,9 +336,9 @@ class ServiceDirectory:
         question = encode(ServicesQuestion(namespace=namespace, known=before.digest if before else b""))
         raw = await self._mesh.request(home, WHOLE_SERVICES, question, deadline_s=left_s)
         answer = decode(raw, ServicesAnswer)
-        return None if answer.services is None else replace(_Heard.of(answer, answer.ticket), digest=sha256(raw))
+        return None if answer.services is None else replace(_HomeAnswer.from_message(answer, answer.ticket), digest=sha256(raw))
 
-    async def _fetch_patch(self, home: PeerId, namespace: NamespaceId, before: _Heard | None) -> _Heard | None:
+    async def _fetch_patch(self, home: PeerId, namespace: NamespaceId, before: _HomeAnswer | None) -> _HomeAnswer | None:
         question = encode(ServicesQuestion(namespace=namespace, known=before.shared_digest if before else b""))
         answer = decode(await self._mesh.request(home, SERVICES, question, deadline_s=ASK_DEADLINE_S), ServicesPatch)
         if answer.patch is None:
@@ -338,19 +348,19 @@ class ServiceDirectory:
         if before is not None and answer.patch.digest == before.shared_digest:
             return replace(before, ticket=answer.ticket, runners=runners)
         shared = patched(before.shared if before else b"", answer.patch)
-        heard = _Heard.of(decode(shared, ServicesAnswer), answer.ticket)
-        return replace(heard, shared=shared, shared_digest=answer.patch.digest, runners=runners)
+        home_answer = _HomeAnswer.from_message(decode(shared, ServicesAnswer), answer.ticket)
+        return replace(home_answer, shared=shared, shared_digest=answer.patch.digest, runners=runners)
 
-    def _follow(self, names: list[str], entered: Mapping[tuple[str, str], Obj]) -> None:
+    def _update_tables(self, names: list[str], entrances: Mapping[tuple[str, str], Obj]) -> None:
         """Keeps a current table for exactly these namespaces."""
         self._tables = {name: self._tables.get(name) or self._new_table(name) for name in names}
-        entrances: dict[str, dict[str, Obj]] = {name: {} for name in names}
-        for (name, service), obj in entered.items():
-            entrances[name][service] = obj
+        by_namespace: dict[str, dict[str, Obj]] = {name: {} for name in names}
+        for (name, service), obj in entrances.items():
+            by_namespace[name][service] = obj
         for name, table in self._tables.items():
-            if name in self._heard:
-                table.follow(self._heard[name].services)
-            table.open(entrances[name])
+            if name in self._answers:
+                table.follow(self._answers[name].services)
+            table.open(by_namespace[name])
 
     def _new_table(self, name: str) -> ServiceTable:
         assert self._carrier is not None
@@ -365,9 +375,11 @@ class ServiceDirectory:
         assert self._carrier is not None
         if (network := self._carrier.pod_network) is None:
             return {}
-        runners = self._heard[name].runners if name in self._heard else None
+        runners = self._answers[name].runners if name in self._answers else None
         if runners is None:
-            runners = tuple(PeerId(peer) for one in self._carrier.spaces if one.name == name for peer in one.blocks.values())
+            runners = tuple(
+                PeerId(peer) for space in self._carrier.spaces if space.name == name for peer in space.blocks.values()
+            )
         numbers, me = self._projection.address_blocks(), self._identity.peer_id
         return {str(block_at(network, numbers[peer])): peer for peer in runners if peer in numbers and peer != me}
 
@@ -375,7 +387,7 @@ class ServiceDirectory:
         assert self._carrier is not None
         return next((space for space in self._carrier.spaces if space.name == name), Space(name=name, id=namespace_id(name)))
 
-    def _confirmed(self, name: str) -> tuple[tuple[bytes, ...], int]:
+    def _confirmed_holders(self, name: str) -> tuple[tuple[bytes, ...], int]:
         """Returns the holders that need no ticket, and until when."""
         if name in self._views:
             view, until_s = self._views[name]
@@ -386,16 +398,20 @@ class ServiceDirectory:
 
     def _space(self, name: str, blocks: dict[str, bytes]) -> Space:
         assert self._carrier is not None
-        namespace, heard = namespace_id(name), self._heard.get(name)
-        ticket = encode(heard.ticket) if heard is not None and heard.ticket is not None else self._last_space(name).ticket
-        holders, holders_until_s = self._confirmed(name)
+        namespace, home_answer = namespace_id(name), self._answers.get(name)
+        ticket = (
+            encode(home_answer.ticket)
+            if home_answer is not None and home_answer.ticket is not None
+            else self._last_space(name).ticket
+        )
+        holders, holders_until_s = self._confirmed_holders(name)
         homes = self._projection.namespace(namespace).homes
         return Space(
             name=name,
             id=namespace,
             homes=homes,
             ticket=ticket,
-            policies=heard.policies if heard is not None else self._carrier.said(name),
+            policies=home_answer.policies if home_answer is not None else self._carrier.said(name),
             open=self._is_open(name),
             blocks=blocks,
             holders=holders,
@@ -439,16 +455,16 @@ class ServiceDirectory:
         return give(self._identity, self._cluster, namespace, asker, self._clock.now_s())
 
 
-def _called(obj: Obj) -> tuple[str, str]:
+def _full_name(obj: Obj) -> tuple[str, str]:
     return str(obj["metadata"]["namespace"]), str(obj["metadata"]["name"])
 
 
-def _opens(service: Obj) -> bool:
+def _is_exposed(service: Obj) -> bool:
     return (service.get("spec") or {}).get("type") in OPENS
 
 
 def _entrances_of(service: Obj) -> tuple[set[int], set[int]]:
-    """The ports of home nodes at which clients from outside are to reach it: a LoadBalancer's own, and others."""
+    """Returns the ports at which outside clients reach the Service: a LoadBalancer's own ports, and its node ports."""
     spec = service.get("spec") or {}
     own = {int(port["port"]) for port in spec.get("ports") or () if port.get("protocol", "TCP") == "TCP"}
-    return own if spec.get("type") == "LoadBalancer" else set(), {at for at, _ in node_ports_of(service)}
+    return own if spec.get("type") == "LoadBalancer" else set(), {node_port for node_port, _ in node_ports_of(service)}

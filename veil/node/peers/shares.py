@@ -8,38 +8,38 @@ from veil.types import PeerId
 
 
 class MemberSlots:
-    """Hands out ``most`` places, each with a name that the member gives it.
+    """Hands out up to ``limit`` slots, each under a name that the member chooses.
 
-    While places are free a member takes as many as it likes. When there are none, the member that has the most gives its oldest
-    one up to a member that has fewer.
+    While slots are free, a member takes as many as it likes. When none is free, the member with the most slots loses its oldest
+    to a member that has fewer.
     """
 
-    def __init__(self, most: int, end: Callable[[bytes], None]) -> None:
-        """``end`` is called with the name of a place that is given up."""
-        self._most = most
+    def __init__(self, limit: int, end: Callable[[bytes], None]) -> None:
+        """``end`` is called with the name of a slot that its member loses."""
+        self._limit = limit
         self._end = end
-        self._taken: dict[bytes, PeerId] = {}
+        self._owners: dict[bytes, PeerId] = {}
 
     def take(self, name: bytes, peer: PeerId) -> None:
-        """Gives ``peer`` a place. Raises AlreadyExists for a name in use, LimitExceeded for a member that has its share."""
-        if name in self._taken:
+        """Gives ``peer`` a slot. Raises AlreadyExists for a name in use, LimitExceeded for a member that has its share."""
+        if name in self._owners:
             raise AlreadyExists("that name is in use", hint="use a new name each time")
-        if len(self._taken) >= self._most:
-            counts = Counter(self._taken.values())
+        if len(self._owners) >= self._limit:
+            counts = Counter(self._owners.values())
             richest, count = counts.most_common(1)[0]
             if count <= counts[peer] + 1:
                 raise LimitExceeded(
-                    f"all {self._most} slots are in use, {counts[peer]} of them by you", hint="close one of yours"
+                    f"all {self._limit} slots are in use, {counts[peer]} of them by you", hint="close one of yours"
                 )
-            oldest = next(one for one, owner in self._taken.items() if owner == richest)
-            del self._taken[oldest]
+            oldest = next(slot for slot, owner in self._owners.items() if owner == richest)
+            del self._owners[oldest]
             self._end(oldest)
-        self._taken[name] = peer
+        self._owners[name] = peer
 
     def has(self, name: bytes) -> bool:
-        """True if the place is still taken."""
-        return name in self._taken
+        """True if the slot is still taken."""
+        return name in self._owners
 
     def leave(self, name: bytes) -> None:
-        """Gives a place back, if it is taken."""
-        self._taken.pop(name, None)
+        """Frees the slot, if it is taken."""
+        self._owners.pop(name, None)

@@ -44,5 +44,7 @@ def with_replicas(names: StandbyNames, namespace: str, replicas: Sequence[HeldRe
         backends = (replace(backend, ready=ready(backend.name, service.name in unready)) for backend in service.workloads)
         services.append(replace(service, workloads=tuple(backends)))
     if (policies := names.policies) is not None:
-        policies = replace(policies, workloads=tuple(replace(ruled, peers=nodes(ruled.name)) for ruled in policies.workloads))
+        policies = replace(
+            policies, workloads=tuple(replace(workload, peers=nodes(workload.name)) for workload in policies.workloads)
+        )
     return replace(names, services=tuple(services), policies=policies)

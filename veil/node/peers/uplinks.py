@@ -37,11 +37,15 @@ class HomeUplinks:
         peer = (await self._holders.require(instance)).peer
         try:
             async with asyncio.timeout(ATTACH_S):
-                found = ServiceAddress(peer=peer, hosts=(), port=0) if peer == me.peer_id else await self._reachability.of(peer)
-                if found is None:
+                address = (
+                    ServiceAddress(peer=peer, hosts=(), port=0)
+                    if peer == me.peer_id
+                    else await self._reachability.address_of(peer)
+                )
+                if address is None:
                     raise ConnectionError("it names no port for services")
-                if self._carrier is not None and not found.hosts and (found.token or peer == me.peer_id):
-                    found = ServiceAddress(peer=peer, hosts=(self._own_host,), port=self._carrier.port, token=found.token)
-                return await request_uplink(me, self._member.cluster, found, key)
+                if self._carrier is not None and not address.hosts and (address.token or peer == me.peer_id):
+                    address = ServiceAddress(peer=peer, hosts=(self._own_host,), port=self._carrier.port, token=address.token)
+                return await request_uplink(me, self._member.cluster, address, key)
         except Failed as error:
             raise MeshUnavailable(f"the Instance's node does not answer: {error}", hint="see `veil doctor`") from error

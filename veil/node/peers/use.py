@@ -1,6 +1,6 @@
-"""Home nodes ask the winners what Instances use, wherever they run, and only of what they may read.
+"""Home nodes ask the winners how many resources the Instances of their namespaces use.
 
-What a node has in all, and what is left of it, is in no answer. Nodes of earlier releases tell of processors and memory alone.
+No answer contains a node's size or its free room. Nodes of earlier releases report only processors and memory.
 """
 
 import asyncio
@@ -14,7 +14,7 @@ from veil.agent.ports import UseMeter
 from veil.errors import MeshUnavailable, NotFound, VeilError
 from veil.identity import Identity, peer_id_text
 from veil.mesh.ports import Mesh
-from veil.node.instances.location import placed  # noqa: TID251 - a question gives that node nothing, and viewers ask too
+from veil.node.instances.location import locate_instance  # noqa: TID251 - asking gives that node nothing, and viewers ask too
 from veil.types import Generation, Obj, ObjectId, PeerId, ReplicaKey, namespace_of
 from veil.wire.codec import decode, encode
 from veil.wire.objects import object_id
@@ -43,42 +43,43 @@ class MeshUse:
         self._identity = identity
         self._mesh = mesh
         self._access = access
-        self._measuring = measuring
+        self._meter = measuring
         self._disk = disk
         mesh.serve(USE, self._serve)
         mesh.serve(EARLIER_USE, self._serve_earlier)
 
     def is_own(self, instance: Obj) -> bool:
         """True if the Instance's namespace belongs to this node's operator."""
-        of = object_id(instance["metadata"]["namespace"], str(instance["spec"].get("workload", "")))
-        return self._access.is_own(self._identity.peer_id, namespace_of(of))
+        workload_id = object_id(instance["metadata"]["namespace"], str(instance["spec"].get("workload", "")))
+        return self._access.is_own(self._identity.peer_id, namespace_of(workload_id))
 
     async def used(self, instances: Sequence[Obj]) -> dict[tuple[str, str], InstanceUse]:
         """Returns what the Instances use, by namespace and name.
 
-        One whose node does not answer in time is left out, as one that does not run.
+        An Instance is left out if it does not run, or if its node does not answer in time.
         """
         keys: dict[PeerId, dict[ReplicaKey, tuple[str, str]]] = {}
         for instance in instances:
             try:
-                peer, key = placed(instance)
+                peer, key = locate_instance(instance)
             except NotFound:
                 continue
             keys.setdefault(peer, {})[key] = (instance["metadata"]["namespace"], instance["metadata"]["name"])
-        answers = await asyncio.gather(*(self._ask(peer, {key.object_id for key in of}) for peer, of in keys.items()))
-        return {
-            name: one
-            for of, found in zip(keys.values(), answers, strict=True)
-            for one in found
-            if (name := of.get(ReplicaKey(ObjectId(one.object_id), Generation(one.generation), one.replica)))
-        }
+        answers = await asyncio.gather(*(self._ask(peer, {key.object_id for key in names}) for peer, names in keys.items()))
+        uses = {}
+        for names, answer in zip(keys.values(), answers, strict=True):
+            for use in answer:
+                key = ReplicaKey(ObjectId(use.object_id), Generation(use.generation), use.replica)
+                if key in names:
+                    uses[names[key]] = use
+        return uses
 
     async def _ask(self, peer: PeerId, objects: set[ObjectId]) -> Sequence[InstanceUse]:
         wanted = sorted(objects)[:OBJECTS_MAX]
         question = encode(UseQuestion(objects=tuple(wanted)))
         try:
             if peer == self._identity.peer_id:
-                return await self._look(wanted)
+                return await self._measure(wanted)
             try:
                 return decode(await self._mesh.request(peer, USE, question, deadline_s=DEADLINE_S), InstancesUse).instances
             except MeshUnavailable:
@@ -89,24 +90,24 @@ class MeshUse:
             return ()
 
     async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
-        return encode(InstancesUse(instances=tuple(await self._look(self._readable(USE, peer, payload)))))
+        return encode(InstancesUse(instances=tuple(await self._measure(self._readable_workloads(USE, peer, payload)))))
 
     async def _serve_earlier(self, peer: PeerId, payload: bytes) -> bytes:
-        found = await self._measuring.used(self._readable(EARLIER_USE, peer, payload))
-        return encode(UseAnswer(containers=tuple(map(_as_before, found[:CONTAINERS_MAX]))))
+        uses = await self._meter.used(self._readable_workloads(EARLIER_USE, peer, payload))
+        return encode(UseAnswer(containers=tuple(map(_to_earlier_format, uses[:CONTAINERS_MAX]))))
 
-    def _readable(self, request: str, peer: PeerId, payload: bytes) -> frozenset[ObjectId]:
+    def _readable_workloads(self, request: str, peer: PeerId, payload: bytes) -> frozenset[ObjectId]:
         asked = map(ObjectId, decode(payload, UseQuestion).objects)
         if self._access.are_siblings(self._identity.peer_id, peer):
             return frozenset(asked)
-        return frozenset(one for one in asked if self._access.told(request, peer, namespace_of(one)))
+        return frozenset(workload_id for workload_id in asked if self._access.told(request, peer, namespace_of(workload_id)))
 
-    async def _look(self, objects: Collection[ObjectId]) -> list[InstanceUse]:
+    async def _measure(self, objects: Collection[ObjectId]) -> list[InstanceUse]:
         by_key: dict[ReplicaKey, list[Used]] = {}
-        for one in (await self._measuring.used(frozenset(objects)))[:CONTAINERS_MAX]:
-            by_key.setdefault(one.key, []).append(one)
-        held = await self._disk.held(by_key)
-        return [_instance(key, map(_figures, containers), held.get(key)) for key, containers in by_key.items()]
+        for use in (await self._meter.used(frozenset(objects)))[:CONTAINERS_MAX]:
+            by_key.setdefault(use.key, []).append(use)
+        disk_bytes = await self._disk.held(by_key)
+        return [_instance(key, map(_figures, containers), disk_bytes.get(key)) for key, containers in by_key.items()]
 
 
 def _instance(key: ReplicaKey, containers: Iterable[ContainerFigures], disk_bytes: int | None) -> InstanceUse:
@@ -115,29 +116,29 @@ def _instance(key: ReplicaKey, containers: Iterable[ContainerFigures], disk_byte
         generation=key.generation,
         replica=key.replica,
         disk_bytes=disk_bytes,
-        containers=tuple(sorted(containers, key=lambda one: one.name)),
+        containers=tuple(sorted(containers, key=lambda container: container.name)),
     )
 
 
-def _figures(one: Used) -> ContainerFigures:
-    return ContainerFigures(name=one.container, cpu_milli=one.cpu_milli, cpu_ms=one.cpu_ms, memory_bytes=one.memory_bytes)
+def _figures(use: Used) -> ContainerFigures:
+    return ContainerFigures(name=use.container, cpu_milli=use.cpu_milli, cpu_ms=use.cpu_ms, memory_bytes=use.memory_bytes)
 
 
-def _as_before(one: Used) -> ContainerUse:
+def _to_earlier_format(use: Used) -> ContainerUse:
     return ContainerUse(
-        object_id=one.key.object_id,
-        generation=one.key.generation,
-        replica=one.key.replica,
-        container=one.container,
-        cpu_milli=one.cpu_milli,
-        memory_bytes=one.memory_bytes,
+        object_id=use.key.object_id,
+        generation=use.key.generation,
+        replica=use.key.replica,
+        container=use.container,
+        cpu_milli=use.cpu_milli,
+        memory_bytes=use.memory_bytes,
     )
 
 
-def _by_instance(told: Iterable[ContainerUse]) -> list[InstanceUse]:
+def _by_instance(uses: Iterable[ContainerUse]) -> list[InstanceUse]:
     by_key: dict[ReplicaKey, list[ContainerFigures]] = {}
-    for one in told:
-        key = ReplicaKey(ObjectId(one.object_id), Generation(one.generation), one.replica)
-        figures = ContainerFigures(name=one.container, cpu_milli=one.cpu_milli, cpu_ms=0, memory_bytes=one.memory_bytes)
+    for use in uses:
+        key = ReplicaKey(ObjectId(use.object_id), Generation(use.generation), use.replica)
+        figures = ContainerFigures(name=use.container, cpu_milli=use.cpu_milli, cpu_ms=0, memory_bytes=use.memory_bytes)
         by_key.setdefault(key, []).append(figures)
     return [_instance(key, containers, None) for key, containers in by_key.items()]

@@ -1,10 +1,9 @@
 """Lets a viewer's node show the parts of a namespace that are sealed to its home nodes.
 
 An account with the right to view a namespace (`veil namespace rights grant … view`, ``viewers``) reads through a node that it
-operates. That node asks a home node, again and again, for the keys to sealed parts and for the replicas' statuses; the home node
-looks the right up in the chain for every question. A key is tried on the part that the chain names by digest, so that a home
-node can keep something back, and cannot invent it. When the right ends, what it opened is forgotten here; what people have read
-by then, they have read.
+operates. That node polls a home node for the keys to sealed parts and for the replicas' statuses. The home node checks the right
+on the chain for every request. A key is tried on the part that the chain names by digest, so a home node can withhold a part but
+cannot forge one. When the right ends, the viewer's node forgets what it has opened. That cannot undo what people have read.
 """
 
 import logging
@@ -30,27 +29,27 @@ log = logging.getLogger(__name__)
 
 VIEW = "view/1"
 VIEW_S = 5.0
-"""How old what is shown may be: as often as winners tell home nodes."""
+"""How often a viewer's node asks. Winners renew their leases at home nodes at the same rate."""
 
 ASK_DEADLINE_S = 5.0
 PAGE_MAX_BYTES = 1024 * 1024
 """A page ends with the workload that fills it."""
 
 PAGES_MAX = 1024
-"""Of one namespace; a home node that never ends is given up."""
+"""How many pages of one namespace are read before the home node is given up."""
 
 _ASKING = {Party.VIEWER, Party.HOME}
-"""Home nodes have what viewers ask for."""
+"""The roles that decide whether a node asks: a viewer does, unless it is also a home node."""
 
 Workloads = dict[ObjectId, Envelope]
 
 
 @dataclass(slots=True)
-class _Seen:
+class _NamespaceView:
     """Holds what is shown of one namespace."""
 
     pages: dict[bytes, tuple[Digest, ViewAnswer]] = field(default_factory=dict)
-    """By the id after which each begins."""
+    """The pages, by the id after which each begins."""
     keys: dict[Digest, bytes] = field(default_factory=dict)
     life: bytes = b""
     """The name of the namespace's life in which the keys were asked for."""
@@ -58,10 +57,10 @@ class _Seen:
 
 
 class Viewing:
-    """Answers viewers' nodes; and, where this node is one, shows what it is told. :meth:`sync` is level-triggered.
+    """Answers viewers' nodes, and shows home nodes' answers if this node is a viewer's. :meth:`sync` is level-triggered.
 
-    ``on_keys`` is called when sealed parts can be opened, or cannot any more. What ``coordinates`` is known here anyway,
-    and so is a replica whose holder this node ``hears`` as a stand-in: a home node's copy of that record can only be older.
+    ``on_keys`` is called when the set of sealed parts that can be opened changes. A home node's status is ignored for a workload
+    that this node ``coordinates``, and for a replica whose holder it ``hears`` as a stand-in: its own is newer.
     """
 
     def __init__(
@@ -84,37 +83,35 @@ class Viewing:
         self._coordinates = coordinates
         self._hears = hears
         self._on_keys = on_keys
-        self._seen: dict[NamespaceId, _Seen] = {}
+        self._views: dict[NamespaceId, _NamespaceView] = {}
         mesh.serve(VIEW, self._serve)
 
     def shows(self, object_id: ObjectId) -> bool:
-        """True if replicas of this workload are shown here because this node's operator may view them, and a home node has told
-        of them.
-        """
-        return namespace_of(object_id) in self._seen and bool(self._seen[namespace_of(object_id)].pages)
+        """True if this node shows the workload's replicas as a viewer, from a home node's answer."""
+        return namespace_of(object_id) in self._views and bool(self._views[namespace_of(object_id)].pages)
 
     def lists(self, key: ReplicaKey) -> bool:
         """True if the last answer of a home node has this replica."""
-        seen = self._seen.get(namespace_of(key.object_id))
-        return seen is not None and key in seen.replicas
+        view = self._views.get(namespace_of(key.object_id))
+        return view is not None and key in view.replicas
 
     async def sync(self) -> None:
         """Asks for every namespace that this node may view and is no home of, and forgets what it may not view any more."""
-        wanted = self._wanted()
-        for namespace in [namespace for namespace in self._seen if namespace not in wanted]:
-            self._show(namespace, self._seen.pop(namespace), _Seen())
-        for namespace, homes in wanted.items():
+        viewable = self._viewable_namespaces()
+        for namespace in [namespace for namespace in self._views if namespace not in viewable]:
+            self._show(namespace, self._views.pop(namespace), _NamespaceView())
+        for namespace, homes in viewable.items():
             await self._ask(namespace, homes)
 
-    def _wanted(self) -> dict[NamespaceId, tuple[PeerId, ...]]:
-        """Home nodes by namespace."""
-        found = {}
+    def _viewable_namespaces(self) -> dict[NamespaceId, tuple[PeerId, ...]]:
+        """Returns the home nodes of each namespace that this node may view and is no home node of."""
+        viewable = {}
         for row in self._projection.objects(KINDS["Namespace"]):
             namespace = namespace_of(row.object_id)
             homes = self._projection.namespace(namespace).homes
             if homes and self._access.parties(self._mesh.peer_id, namespace) & _ASKING == {Party.VIEWER}:
-                found[namespace] = homes
-        return found
+                viewable[namespace] = homes
+        return viewable
 
     # asking
 
@@ -124,69 +121,71 @@ class Viewing:
         alive = {member.peer for member in self._mesh.members() if member.state is PeerState.ALIVE} - {self._mesh.peer_id}
         for home in (home for home in self._access.homes(namespace) if home in alive):
             try:
-                keys = self._taken(namespace, b"", await self._pages(namespace, home, _Seen())).keys | keys
+                keys = self._build_view(namespace, b"", await self._fetch_pages(namespace, home, _NamespaceView())).keys | keys
             except VeilError as error:
                 log.debug("%s does not return its keys: %s", peer_id_text(home)[-8:], error.message)
         return keys
 
     async def _ask(self, namespace: NamespaceId, homes: tuple[PeerId, ...]) -> None:
-        """The first home node that answers; while none does, what was shown stays."""
+        """Shows the answer of the first home node that gives one. If none does, the last view stays."""
         alive = {member.peer for member in self._mesh.members() if member.state is PeerState.ALIVE}
-        before, life = self._seen.setdefault(namespace, _Seen()), self._projection.life(namespace).name
+        before, life = self._views.setdefault(namespace, _NamespaceView()), self._projection.life(namespace).name
         for home in (home for home in homes if home in alive):
             try:
-                pages = await self._pages(namespace, home, before)
+                pages = await self._fetch_pages(namespace, home, before)
             except VeilError as error:
                 log.info("%s does not return the sealed objects that it can read: %s", peer_id_text(home)[-8:], error.message)
                 continue
-            now = self._seen[namespace] = self._taken(namespace, life, pages)
+            now = self._views[namespace] = self._build_view(namespace, life, pages)
             self._show(namespace, before, now)
             return
 
-    async def _pages(self, namespace: NamespaceId, home: PeerId, before: _Seen) -> dict[bytes, tuple[Digest, ViewAnswer]]:
-        """All of them. Raises what the mesh does, WireInvalid, Unavailable."""
+    async def _fetch_pages(
+        self, namespace: NamespaceId, home: PeerId, before: _NamespaceView
+    ) -> dict[bytes, tuple[Digest, ViewAnswer]]:
+        """Returns all pages of the namespace. Raises the mesh's errors, WireInvalid, Unavailable."""
         pages: dict[bytes, tuple[Digest, ViewAnswer]] = {}
         after = b""
         for _ in range(PAGES_MAX):
-            known = before.pages.get(after)
-            question = ViewQuestion(namespace=namespace, after=after, known=known[0] if known else b"")
+            cached = before.pages.get(after)
+            question = ViewQuestion(namespace=namespace, after=after, known=cached[0] if cached else b"")
             raw = await self._mesh.request(home, VIEW, encode(question), deadline_s=ASK_DEADLINE_S)
             answer, digest = decode(raw, ViewAnswer), sha256(raw)
-            if answer.workloads is None and known:
-                digest, answer = known
+            if answer.workloads is None and cached:
+                digest, answer = cached
             pages[after] = digest, answer
             if not answer.more or not answer.workloads:
                 return pages
             after = answer.workloads[-1].object_id
         raise Unavailable(f"over PAGES_MAX={PAGES_MAX} pages of one namespace")
 
-    def _taken(self, namespace: NamespaceId, life: bytes, pages: dict[bytes, tuple[Digest, ViewAnswer]]) -> _Seen:
-        """What is told of workloads that the chain has in this namespace, and nothing else."""
-        seen = _Seen(pages=pages, life=life)
-        known = self._workloads(namespace)
-        for workload in (one for _, answer in pages.values() for one in answer.workloads or ()):
-            of = ObjectId(workload.object_id)
-            envelope = known.get(of)
+    def _build_view(self, namespace: NamespaceId, life: bytes, pages: dict[bytes, tuple[Digest, ViewAnswer]]) -> _NamespaceView:
+        """Returns the view that the pages give, limited to workloads that the chain has in this namespace."""
+        view = _NamespaceView(pages=pages, life=life)
+        envelopes = self._workloads(namespace)
+        for workload in (workload for _, answer in pages.values() for workload in answer.workloads or ()):
+            workload_id = ObjectId(workload.object_id)
+            envelope = envelopes.get(workload_id)
             if envelope is None:
                 continue
             sealed = {envelope.resources, envelope.template} - {b""}
-            seen.keys |= {Digest(part): key for part, key in workload.keys if part in sealed}
-            if not self._coordinates(of):
-                seen.replicas |= {(of, one.generation, one.replica) for one in workload.replicas}
-        return seen
+            view.keys |= {Digest(part): key for part, key in workload.keys if part in sealed}
+            if not self._coordinates(workload_id):
+                view.replicas |= {(workload_id, replica.generation, replica.replica) for replica in workload.replicas}
+        return view
 
-    def _show(self, namespace: NamespaceId, before: _Seen, now: _Seen) -> None:
+    def _show(self, namespace: NamespaceId, before: _NamespaceView, now: _NamespaceView) -> None:
         if (before.keys, before.life) != (now.keys, now.life):
             self._contents.lend({digest: Secret(key) for digest, key in now.keys.items()}, life=now.life, instead_of=before.keys)
             self._on_keys()
-        for of, generation, number in before.replicas - now.replicas:
-            if not self._coordinates(of):
-                self._reports.gone(of, Generation(generation), number)
-        for workload in (one for _, answer in now.pages.values() for one in answer.workloads or ()):
-            of = ObjectId(workload.object_id)
-            held = self._reports.holders.places_of(of)
+        for workload_id, generation, number in before.replicas - now.replicas:
+            if not self._coordinates(workload_id):
+                self._reports.gone(workload_id, Generation(generation), number)
+        for workload in (workload for _, answer in now.pages.values() for workload in answer.workloads or ()):
+            workload_id = ObjectId(workload.object_id)
+            held = self._reports.holders.places_of(workload_id)
             for replica in workload.replicas:
-                key = ReplicaKey(of, Generation(replica.generation), replica.replica)
+                key = ReplicaKey(workload_id, Generation(replica.generation), replica.replica)
                 nodes = [held[key][0].peer] if key in held else []
                 nodes += [PeerId(replica.bound.leaf.peer)] if replica.bound is not None else []
                 if key in now.replicas and not any(self._hears(node, key) for node in nodes):
@@ -204,11 +203,15 @@ class Viewing:
         if self._mesh.peer_id not in self._access.homes(question.namespace):
             raise Forbidden("this node is not a home node of the namespace")
         self._access.check(VIEW, sender, question.namespace)
-        known, page, size_bytes, more = self._workloads(question.namespace), [], 0, False
-        for of in sorted(of for of in known if of > question.after):
+        envelopes, page, size_bytes, more = self._workloads(question.namespace), [], 0, False
+        for workload_id in sorted(workload_id for workload_id in envelopes if workload_id > question.after):
             if more := size_bytes > PAGE_MAX_BYTES:
                 break
-            page.append(await self._viewed(of, known[of], with_keys=self._may_open(sender, known[of])))
+            page.append(
+                await self._describe_workload(
+                    workload_id, envelopes[workload_id], with_keys=self._may_open(sender, envelopes[workload_id])
+                )
+            )
             size_bytes += len(encode(page[-1]))
         answer = encode(ViewAnswer(workloads=tuple(page), more=more))
         return encode(ViewAnswer(workloads=None, more=more)) if sha256(answer) == question.known else answer
@@ -219,7 +222,7 @@ class Viewing:
         is_named = self._access.is_own(viewer, namespace) or viewer in self._access.homes(namespace)
         return is_named or is_among(self._projection.node(viewer), organisations_for(self._projection, workload))
 
-    async def _viewed(self, of: ObjectId, envelope: Envelope, *, with_keys: bool) -> ViewedWorkload:
+    async def _describe_workload(self, workload_id: ObjectId, envelope: Envelope, *, with_keys: bool) -> ViewedWorkload:
         keys = []
         for digest in (Digest(part) for part in (envelope.resources, envelope.template) if part and with_keys):
             try:
@@ -231,6 +234,6 @@ class Viewing:
                 keys.append((digest, key.reveal()))
         replicas = [
             ViewedReplica(generation=generation, replica=replica, status=status, bound=bound)
-            for (generation, replica), (status, bound) in sorted(self._reports.said_of(of).items())
+            for (generation, replica), (status, bound) in sorted(self._reports.last_reports_of(workload_id).items())
         ]
-        return ViewedWorkload(object_id=of, keys=tuple(keys), replicas=tuple(replicas[:VIEW_REPLICAS_MAX]))
+        return ViewedWorkload(object_id=workload_id, keys=tuple(keys), replicas=tuple(replicas[:VIEW_REPLICAS_MAX]))

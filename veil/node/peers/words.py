@@ -1,6 +1,6 @@
-"""Exchanges with nodes before 0.9.0 why Instances do not run. Later ones have that in the status record.
+"""Exchanges failure details with nodes before 0.9.0. Later releases send them in the status record.
 
-What a winner tells everybody of a sealed template has none of the runtime's or the registry's own words.
+The public status of a sealed template omits the error texts ("words") of the runtime and of the image registry.
 """
 
 import asyncio
@@ -20,51 +20,62 @@ log = logging.getLogger(__name__)
 
 WORDS = "words/1"
 WORDS_S = 5.0
-"""How soon after its status the owner reads the words."""
+"""How soon after a status the owner sees its failure details."""
 
 DEADLINE_S = 5.0
 ASKED_AGAIN_S = 60.0
-"""The same trouble may have other words by then."""
+"""When to ask again about an unchanged reason, whose details may have changed."""
 
-Told = Mapping[ReplicaKey, tuple[str, str]]
-"""Reason and words of each replica that this node has something to say of."""
+FailureDetails = Mapping[ReplicaKey, tuple[str, str]]
+"""The reason and the error text of each replica that has one."""
 
 
-class MeshWords:
-    """Answers home nodes. Where this node is one, :meth:`sync` asks for the words of what is in trouble."""
+class MeshFailureDetails:
+    """Answers home nodes. On a home node, :meth:`sync` asks for the details of failing replicas."""
 
     def __init__(
-        self, *, identity: Identity, mesh: Mesh, access: Access, clock: Clock, here: Callable[[], Told], reports: InstanceReports
+        self,
+        *,
+        identity: Identity,
+        mesh: Mesh,
+        access: Access,
+        clock: Clock,
+        here: Callable[[], FailureDetails],
+        reports: InstanceReports,
     ) -> None:
         self._identity = identity
         self._mesh = mesh
         self._access = access
         self._clock = clock
-        self._here = here
+        self._local_details = here
         self._reports = reports
-        self._known: dict[ReplicaKey, tuple[PeerId, str, float]] = {}
-        """By replica: who told the words for which reason, and until when they are good."""
+        self._answered: dict[ReplicaKey, tuple[PeerId, str, float]] = {}
+        """For each replica: which node gave the details, for which reason, and until when they are valid."""
         mesh.serve(WORDS, self._serve)
 
     async def sync(self) -> None:
-        """Asks the winners of what is in trouble, each once for all that it has."""
+        """Asks the winners of failing replicas, with one request to each winner."""
         now_s, own = self._clock.monotonic_s(), self._identity.peer_id
-        troubled = {key: one for key, one in self._reports.troubled().items() if own in self._access.homes(key.namespace_id)}
-        self._known = {key: known for key, known in self._known.items() if key in troubled and now_s < known[2]}
+        troubled = {
+            key: replica
+            for key, replica in self._reports.failing_replicas().items()
+            if own in self._access.homes(key.namespace_id)
+        }
+        self._answered = {key: answered for key, answered in self._answered.items() if key in troubled and now_s < answered[2]}
         asked: dict[PeerId, set[ReplicaKey]] = {}
         for key, (peer, status) in troubled.items():
-            if key not in self._known or self._known[key][:2] != (peer, status.reason):
+            if key not in self._answered or self._answered[key][:2] != (peer, status.reason):
                 asked.setdefault(peer, set()).add(key)
         answers = await asyncio.gather(*(self._ask(peer, keys) for peer, keys in asked.items()))
-        for (peer, keys), told in zip(asked.items(), answers, strict=True):
-            for key in keys & told.keys():  # of others' replicas it has nothing to say
-                reason, words = told[key]
-                self._known[key] = peer, reason, now_s + ASKED_AGAIN_S
+        for (peer, keys), details in zip(asked.items(), answers, strict=True):
+            for key in keys & details.keys():  # a node is believed only about its own replicas
+                reason, words = details[key]
+                self._answered[key] = peer, reason, now_s + ASKED_AGAIN_S
                 self._reports.explain(key, reason, words)
 
-    async def _ask(self, peer: PeerId, keys: Collection[ReplicaKey]) -> Told:
+    async def _ask(self, peer: PeerId, keys: Collection[ReplicaKey]) -> FailureDetails:
         if peer == self._identity.peer_id:
-            return self._here()
+            return self._local_details()
         objects = sorted({key.object_id for key in keys})
         question = encode(WordsQuestion(objects=tuple(objects[:OBJECTS_MAX])))
         try:
@@ -72,18 +83,18 @@ class MeshWords:
         except VeilError as error:
             log.info("%s does not report why its instances do not run: %s", peer_id_text(peer)[-8:], error.message)
             return {}
-        return {_key(one): (one.reason, one.words) for one in answer.replicas}
+        return {_key(replica): (replica.reason, replica.words) for replica in answer.replicas}
 
     async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
         asked = map(ObjectId, decode(payload, WordsQuestion).objects)
-        readable = {one for one in asked if self._access.told(WORDS, peer, namespace_of(one))}
-        told = [
+        readable = {workload_id for workload_id in asked if self._access.told(WORDS, peer, namespace_of(workload_id))}
+        details = [
             ReplicaWords(object_id=key.object_id, generation=key.generation, replica=key.replica, reason=reason, words=words)
-            for key, (reason, words) in self._here().items()
+            for key, (reason, words) in self._local_details().items()
             if key.object_id in readable
         ]
-        return encode(WordsAnswer(replicas=tuple(told[:REPLICAS_MAX])))
+        return encode(WordsAnswer(replicas=tuple(details[:REPLICAS_MAX])))
 
 
-def _key(one: ReplicaWords) -> ReplicaKey:
-    return ReplicaKey(ObjectId(one.object_id), Generation(one.generation), one.replica)
+def _key(replica: ReplicaWords) -> ReplicaKey:
+    return ReplicaKey(ObjectId(replica.object_id), Generation(replica.generation), replica.replica)

@@ -19,11 +19,11 @@ from veil.wire.placement.rounds import InstanceStatus
 from veil.wire.placement.takeovers import OfferedPlaces
 
 QUIET_GATHERS = 3
-LOOKS_MAX = 4
-"""A pool is made once no further replica has begun to wait for so many times ``gather_s``, or after so many such looks.
+WAITS_MAX = 4
+"""A pool is made once no replica has joined the queue for QUIET_GATHERS times ``gather_s``, or after WAITS_MAX such waits.
 
-The workloads of one file come in several blocks.
-They are told to wait for it from the start: rounds of their own would queue ahead of the pool's.
+The wait lets the workloads of one file arrive, which takes several blocks. Their coordinators are told from the start to wait for
+the pool, because rounds of their own would queue ahead of the pool's.
 """
 
 QUEUED_MAX = 65_536
@@ -45,15 +45,15 @@ class PlacePoolsCapability(Capability):
             tell=placement.tell_coordinator,
         )
         self._queued: set[ReplicaKey] = set()
-        """Also replicas that have no Instance here yet: their coordinator read the block first."""
+        """The replicas that wait for the committee. Some have no Instance here yet: their coordinator read the block first."""
         self._pooled: set[ReplicaKey] = set()
         """The replicas that have had a pool since they last had a node."""
         self._has_news = False
         self._running: dict[ObjectId, tuple[PlacePool, asyncio.Task[None]]] = {}
         self._left_over: set[ObjectId] = set()
-        node.state.store.subscribe("Instance", self._instance_changed)
-        node.state.reports.on_unshown = self._reported_unshown
-        placement.follow_queue(self._reported_waiting)
+        node.state.store.subscribe("Instance", self._on_instance_event)
+        node.state.reports.on_unshown = self._on_unshown_report
+        placement.follow_queue(self._on_queue_report)
 
     def loops(self) -> list[Periodic]:
         return [
@@ -66,22 +66,22 @@ class PlacePoolsCapability(Capability):
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
 
-    def _reported_unshown(self, key: ReplicaKey, status: InstanceStatus) -> None:
+    def _on_unshown_report(self, key: ReplicaKey, status: InstanceStatus) -> None:
         if key.object_id in self._running:
             self._running[key.object_id][0].reasons[key.replica] = status.reason
 
-    def _reported_waiting(self, key: ReplicaKey, is_queued: bool) -> None:
+    def _on_queue_report(self, key: ReplicaKey, is_queued: bool) -> None:
         if not is_queued or key.object_id in self._running:
             self._queued.discard(key)
         elif key not in self._queued and len(self._queued) < QUEUED_MAX:
             self._queued.add(key)
             self._has_news = True
 
-    def _generation(self, of: ObjectId) -> Generation | None:
-        found = anchored(self._state.view, of)
-        return found.generation if found is not None else None
+    def _generation(self, workload_id: ObjectId) -> Generation | None:
+        workload = anchored(self._state.view, workload_id)
+        return workload.generation if workload is not None else None
 
-    def _instance_changed(self, event: WatchEvent) -> None:
+    def _on_instance_event(self, event: WatchEvent) -> None:
         spec, status = event.object["spec"], event.object.get("status") or {}
         key = ReplicaKey(object_of(event.object), spec["generation"], spec["replica"])
         if event.type == "DELETED" or status.get("node"):
@@ -91,14 +91,14 @@ class PlacePoolsCapability(Capability):
     async def _make_pools(self) -> None:
         if not self._has_news or not are_allowed(self._state.view) or self._state.follower.standstill is not None:
             return
-        for _ in range(LOOKS_MAX):
+        for _ in range(WAITS_MAX):
             self._has_news = False
-            for workload in chain.from_iterable(pools_of(await self._waiting())):
+            for workload in chain.from_iterable(pools_of(await self._waiting_workloads())):
                 self._host.tell(OfferedPlaces(object_id=workload.envelope.object_id, places=()))
             await asyncio.sleep(QUIET_GATHERS * self._host.settings.gather_s)
             if not self._has_news:
                 break
-        for workloads in pools_of(await self._waiting()):
+        for workloads in pools_of(await self._waiting_workloads()):
             self._pooled.update(key for workload in workloads for key in workload.keys)
             self._begin(PlacePool(self._host, workloads, self._random.bytes(16)))
         self._queued = {key for key in self._queued if key.generation == self._generation(key.object_id)}
@@ -108,26 +108,30 @@ class PlacePoolsCapability(Capability):
         self._running[pool.envelope.object_id] = pool, task
         task.add_done_callback(lambda _: self._running.pop(pool.envelope.object_id))
 
-    async def _waiting(self) -> list[WaitingWorkload]:
+    async def _waiting_workloads(self) -> list[WaitingWorkload]:
         """Returns the workloads of this node's namespaces whose replicas wait, as far as it can read their sizes."""
         by_workload: dict[ObjectId, list[ReplicaKey]] = {}
         for key in sorted(self._queued - self._pooled):
             if key.generation == self._generation(key.object_id):
                 by_workload.setdefault(key.object_id, []).append(key)
         waiting = []
-        for of, keys in by_workload.items():
-            found = anchored(self._state.view, of)
-            if found is None or not self._state.acting.acts(found.envelope.namespace):
+        for workload_id, keys in by_workload.items():
+            workload = anchored(self._state.view, workload_id)
+            if workload is None or not self._state.acting.acts(workload.envelope.namespace):
                 continue
             with suppress(VeilError):
-                if (resources := await self._state.contents.resources(found.envelope)) is not None:
-                    waiting.append(WaitingWorkload(found.envelope, resources, tuple(keys)))
+                if (resources := await self._state.contents.resources(workload.envelope)) is not None:
+                    waiting.append(WaitingWorkload(workload.envelope, resources, tuple(keys)))
         return waiting
 
     async def _sweep(self) -> None:
-        """Deletes the pools that two looks in a row have found: their maker has ended meanwhile."""
+        """Deletes abandoned pools: those that were on the chain at two sweeps in a row, and that this process does not run."""
         envelopes = filter(None, map(envelope_of, self._state.projection.objects(WORKLOAD)))
-        pools = {one.object_id: one for one in envelopes if one.pool and self._state.acting.acts(one.namespace)}
+        pools = {
+            envelope.object_id: envelope
+            for envelope in envelopes
+            if envelope.pool and self._state.acting.acts(envelope.namespace)
+        }
         before, self._left_over = self._left_over, pools.keys() - self._running.keys()
-        for of in before & self._left_over:
-            await delete_pool(self._host, pools[of])
+        for pool_id in before & self._left_over:
+            await delete_pool(self._host, pools[pool_id])

@@ -51,7 +51,9 @@ class WaitingWorkload:
 def pools_of(waiting: Iterable[WaitingWorkload]) -> list[list[WaitingWorkload]]:
     """Returns the workloads of each pool that is worth making."""
     by_kind: dict[Hashable, list[list[WaitingWorkload]]] = {}
-    for workload in (one for one in waiting if one.can_share):
+    for workload in waiting:
+        if not workload.can_share:
+            continue
         pools = by_kind.setdefault(workload.kind, [[]])
         if places_of([*pools[-1], workload]) > PLACES_MAX:
             pools.append([])
@@ -65,22 +67,22 @@ def places_of(workloads: Iterable[WaitingWorkload]) -> int:
 
 def envelope_for(workloads: Sequence[WaitingWorkload], uid: bytes) -> Envelope:
     """Returns the envelope of their pool, without its resources. It names none of them."""
-    like = workloads[0].envelope
+    first = workloads[0].envelope
     return Envelope(
         kind="Workload",
-        namespace=like.namespace,
+        namespace=first.namespace,
         name=f"veil-pool-{uid.hex()[:16]}",
         uid=uid,
         pool=True,
         replicas=places_of(workloads),
-        policy=like.policy,
-        region=like.region,
-        node_selector=like.node_selector,
-        node_affinity=like.node_affinity,
-        tolerations=like.tolerations,
-        runtime_class=like.runtime_class,
-        vouched_labels=like.vouched_labels,
-        organisations=like.organisations,
+        policy=first.policy,
+        region=first.region,
+        node_selector=first.node_selector,
+        node_affinity=first.node_affinity,
+        tolerations=first.tolerations,
+        runtime_class=first.runtime_class,
+        vouched_labels=first.vouched_labels,
+        organisations=first.organisations,
     )
 
 
@@ -106,4 +108,4 @@ def share_out(workloads: Sequence[WaitingWorkload], places: Iterable[Bound]) -> 
     shared: dict[ObjectId, tuple[Bound, ...]] = {}
     for workload in workloads:
         shared[workload.envelope.object_id], left = tuple(left[: len(workload.keys)]), left[len(workload.keys) :]
-    return {heir: own for heir, own in shared.items() if own}
+    return {workload_id: share for workload_id, share in shared.items() if share}

@@ -21,14 +21,14 @@ from veil.wire.placement.takeovers import OfferedPlaces, PoolWanted
 
 log = logging.getLogger(__name__)
 
-LOOK_S = 0.1
+POLL_S = 0.1
 WANTED_AGAIN_S = 0.3
 """How often the pool's coordinator is asked until there is a place: it may not have read the pool yet."""
 
 UNDER_WAY = (reasons.PLACING, reasons.APPENDING, reasons.LISTENING)
 """What the coordinator says of a place that it is still looking for."""
 
-TOLD_PER_OFFER = 3
+SENDS_PER_OFFER = 3
 """How often the workloads' coordinators are told within ``offer_s``, for which they wait each time."""
 
 
@@ -50,72 +50,74 @@ class PlacePool:
         self.envelope = envelope_for(workloads, uid)
         self._host = host
         self._workloads = workloads
-        self._shared: dict[ObjectId, tuple[Bound, ...]] = {one.envelope.object_id: () for one in workloads}
-        """The places of each workload that is still told of them."""
+        self._offers: dict[ObjectId, tuple[Bound, ...]] = {workload.envelope.object_id: () for workload in workloads}
+        """The places that are offered to each workload. They are empty until the pool is placed."""
         self.reasons: dict[int, str] = {}
         """What the pool's coordinator last said of each place that has no node."""
 
     async def run(self) -> None:
-        telling = asyncio.create_task(self._keep_telling())
+        offering = asyncio.create_task(self._keep_offering())
         until_s = asyncio.get_running_loop().time() + POOL_MAX_S - self._hand_out_s
         try:
             async with asyncio.timeout(POOL_MAX_S):
                 await self._host.create(self.envelope, size_for(self._workloads))
-                self._shared = share_out(self._workloads, places := await self._places(until_s))
-                log.info("a pool has %d of %d places, for %d workloads", len(places), self.envelope.replicas, len(self._shared))
-                self._tell()
-                await self._until_taken()
+                self._offers = share_out(self._workloads, places := await self._wait_for_places(until_s))
+                log.info("a pool has %d of %d places, for %d workloads", len(places), self.envelope.replicas, len(self._offers))
+                self._send_offers()
+                await self._wait_until_taken()
         except (VeilError, TimeoutError) as error:
             log.warning("%d workloads get no pool, and are placed one by one: %s", len(self._workloads), error or "too slow")
         finally:
-            telling.cancel()
+            offering.cancel()
         if self._host.generation(self.envelope.object_id) is not None:
             await delete_pool(self._host, self.envelope)
 
-    async def _keep_telling(self) -> None:
+    async def _keep_offering(self) -> None:
         while True:
-            self._tell()
-            await asyncio.sleep(self._host.settings.offer_s / TOLD_PER_OFFER)
+            self._send_offers()
+            await asyncio.sleep(self._host.settings.offer_s / SENDS_PER_OFFER)
 
-    def _tell(self) -> None:
-        for workload in self._waiting():
-            heir = workload.envelope.object_id
-            self._host.tell(OfferedPlaces(object_id=heir, places=self._shared[heir]))
+    def _send_offers(self) -> None:
+        for workload in self._waiting_workloads():
+            workload_id = workload.envelope.object_id
+            self._host.tell(OfferedPlaces(object_id=workload_id, places=self._offers[workload_id]))
 
-    def _waiting(self) -> list[WaitingWorkload]:
-        told = (one for one in self._workloads if one.envelope.object_id in self._shared)
-        return [one for one in told if any(self._host.placed(key) is None for key in one.keys)]
+    def _waiting_workloads(self) -> list[WaitingWorkload]:
+        offered = (workload for workload in self._workloads if workload.envelope.object_id in self._offers)
+        return [workload for workload in offered if any(self._host.placed(key) is None for key in workload.keys)]
 
-    async def _places(self, until_s: float) -> list[Bound]:
-        """Waits for the places that the coordinator is looking for. Of one that it has not spoken of, for a round's time."""
+    async def _wait_for_places(self, until_s: float) -> list[Bound]:
+        """Waits for the places that the coordinator is looking for. A place without any report gets one round's time."""
         loop, settings, pool = asyncio.get_running_loop(), self._host.settings, self.envelope.object_id
-        found: dict[int, Bound] = {}
+        places: dict[int, Bound] = {}
         asked_s, unheard_s = float("-inf"), loop.time() + settings.commit_s + settings.release_s
 
         def is_awaited(number: int) -> bool:
             return self.reasons[number] in UNDER_WAY if number in self.reasons else loop.time() < unheard_s
 
-        while loop.time() < until_s and any(is_awaited(one) for one in range(self.envelope.replicas) if one not in found):
-            if loop.time() >= asked_s + (settings.renew_s if found or self.reasons else WANTED_AGAIN_S):
+        while loop.time() < until_s and any(
+            is_awaited(number) for number in range(self.envelope.replicas) if number not in places
+        ):
+            if loop.time() >= asked_s + (settings.renew_s if places or self.reasons else WANTED_AGAIN_S):
                 asked_s = loop.time()
                 self._host.tell(PoolWanted(object_id=pool))
-            await asyncio.sleep(LOOK_S)
+            await asyncio.sleep(POLL_S)
             generation = self._host.generation(pool) or Generation(0)
-            placed = {one: self._host.placed(ReplicaKey(pool, generation, one)) for one in range(self.envelope.replicas)}
-            found = {number: place for number, place in placed.items() if isinstance(place, Bound)}
-        return [*found.values()]
+            placed = {number: self._host.placed(ReplicaKey(pool, generation, number)) for number in range(self.envelope.replicas)}
+            places = {number: place for number, place in placed.items() if isinstance(place, Bound)}
+        return [*places.values()]
 
     @property
     def _hand_out_s(self) -> float:
         """A takeover has its answer within ``offer_s``, and its append within ``reserve_s``."""
         return self._host.settings.offer_s + self._host.settings.reserve_s
 
-    async def _until_taken(self) -> None:
+    async def _wait_until_taken(self) -> None:
         self._host.tell(PoolWanted(object_id=self.envelope.object_id))
-        for _ in range(round(self._hand_out_s / LOOK_S)):
-            if not self._waiting():
+        for _ in range(round(self._hand_out_s / POLL_S)):
+            if not self._waiting_workloads():
                 return
-            await asyncio.sleep(LOOK_S)
+            await asyncio.sleep(POLL_S)
 
 
 async def delete_pool(host: PoolHost, pool: Envelope) -> None:

@@ -1,4 +1,4 @@
-"""A home node looks at all of its objects at once, so that their writes share a transaction instead of waiting a block each."""
+"""A home node reconciles its objects concurrently, so that their writes share a transaction instead of taking a block each."""
 
 import asyncio
 import logging
@@ -10,17 +10,17 @@ from veil.types import Obj
 log = logging.getLogger(__name__)
 
 
-async def look_at(objects: Iterable[Obj], look: Callable[[Obj], Awaitable[None]], *, for_what: str) -> None:
-    """Calls ``look`` for each. A failure is logged with ``for_what``, holds up no other, and waits for the next look."""
-    ends = await asyncio.gather(*(_look(obj, look, for_what) for obj in objects), return_exceptions=True)
-    for unforeseen in filter(None, ends):
+async def reconcile_each(objects: Iterable[Obj], reconcile: Callable[[Obj], Awaitable[None]], *, for_what: str) -> None:
+    """Calls ``reconcile`` for each object. A failure is logged with ``for_what``, and holds up no other object."""
+    errors = await asyncio.gather(*(_reconcile_or_log(obj, reconcile, for_what) for obj in objects), return_exceptions=True)
+    for unforeseen in filter(None, errors):
         raise unforeseen
 
 
-async def _look(obj: Obj, look: Callable[[Obj], Awaitable[None]], for_what: str) -> None:
+async def _reconcile_or_log(obj: Obj, reconcile: Callable[[Obj], Awaitable[None]], for_what: str) -> None:
     name = f"{obj['kind']} {obj['metadata'].get('namespace', '')}/{obj['metadata']['name']}"
     try:
-        await look(obj)
+        await reconcile(obj)
     except (Conflict, LimitExceeded, NotFound) as error:
         log.debug("%s: cannot record %s, because the object has changed or is too large: %s", name, for_what, error.message)
     except VeilError as error:

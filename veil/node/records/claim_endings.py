@@ -6,7 +6,7 @@ from veil.agent.status import WAITING_FOR_CLAIM
 from veil.manifest.claims import is_terminating
 from veil.manifest.kubernetes.volume_claims import KIND
 from veil.manifest.steering import DISCARDED, ENDS_WITH, origin_of
-from veil.node.records.batch import look_at
+from veil.node.records.batch import reconcile_each
 from veil.objects.claims.uses import instances_using_each
 from veil.objects.claims.writer import ClaimWriter
 from veil.rollout.instance import observed_of
@@ -18,7 +18,7 @@ from veil.wire.claims import ClaimAddress, address_at
 from veil.wire.objects import KINDS
 
 _IDLE = ("Pending", "Succeeded", "Failed")
-"""No program of an Instance runs in these phases. One of which nobody has said anything may."""
+"""No program of an Instance runs in these phases. An Instance without a reported phase may have one."""
 
 
 class ClaimEndings:
@@ -31,13 +31,15 @@ class ClaimEndings:
         self._acts = acts
 
     async def sync(self) -> None:
-        """Looks once at all claims that are being deleted, or that a retention policy has marked."""
-        ending = [one for one in self._store.list(KIND) if is_terminating(one) or (origin_of(one, ENDS_WITH) and one["spec"])]
-        mine = [one for one in ending if self._acts(one["metadata"]["namespace"])]
-        users = dict(zip(map(id, mine), instances_using_each(mine, self._store), strict=True))
-        await look_at(mine, lambda claim: self._look(claim, users[id(claim)]), for_what="its end")
+        """Reconciles all claims that are being deleted, or that a retention policy has marked."""
+        ending = [
+            claim for claim in self._store.list(KIND) if is_terminating(claim) or (origin_of(claim, ENDS_WITH) and claim["spec"])
+        ]
+        claims = [claim for claim in ending if self._acts(claim["metadata"]["namespace"])]
+        users = dict(zip(map(id, claims), instances_using_each(claims, self._store), strict=True))
+        await reconcile_each(claims, lambda claim: self._reconcile(claim, users[id(claim)]), for_what="its end")
 
-    async def _look(self, claim: Obj, users: list[Obj]) -> None:
+    async def _reconcile(self, claim: Obj, users: list[Obj]) -> None:
         if is_terminating(claim):
             if not any(map(_has_program, users)):
                 await self._writer.release(claim)

@@ -23,7 +23,7 @@ from veil.manifest.steering import (
     same_places,
 )
 from veil.node.instances.holders import Holders
-from veil.node.records.batch import look_at
+from veil.node.records.batch import reconcile_each
 from veil.objects.claims.of_replicas import lacking_claims, outdated_claims, unclaimed_directories
 from veil.objects.claims.uses import claims_by_replica, instances_of, running_place
 from veil.objects.claims.views import blocking_claim
@@ -62,32 +62,39 @@ class ClaimPlaces:
         self._is_down = is_down
 
     async def sync(self) -> None:
-        """Looks once at all workloads with data, and at their claims."""
+        """Reconciles all workloads with data, and their claims. Each step reads what the one before has written."""
         write, store = self._writer.write, self._store
-        await look_at([one for mine in self._mine() for one in lacking_claims(mine, store)], write, for_what="the claim")
-        await look_at(self._bound(self._mine()), write, for_what="which node it is on")
-        await look_at([one for mine in self._mine() for one in outdated_claims(mine, store)], write, for_what="its template")
-        await look_at(filter(None, map(self._noted, self._mine())), write, for_what="where its data is")
+        await reconcile_each(
+            [claim for workload in self._workloads() for claim in lacking_claims(workload, store)], write, for_what="the claim"
+        )
+        await reconcile_each(self._bind_claims(self._workloads()), write, for_what="which node it is on")
+        await reconcile_each(
+            [claim for workload in self._workloads() for claim in outdated_claims(workload, store)],
+            write,
+            for_what="its template",
+        )
+        await reconcile_each(filter(None, map(self._with_claim_status, self._workloads())), write, for_what="where its data is")
 
-    def _mine(self) -> list[Obj]:
-        return [one for one in self._store.list("Workload") if not is_task(one) and has_data(one["spec"]) and self._acts(one)]
+    def _workloads(self) -> list[Obj]:
+        return [obj for obj in self._store.list("Workload") if not is_task(obj) and has_data(obj["spec"]) and self._acts(obj)]
 
-    def _bound(self, workloads: Iterable[Obj]) -> list[Obj]:
-        """Returns the claims that have no node yet and can get one, with it.
+    def _bind_claims(self, workloads: Iterable[Obj]) -> list[Obj]:
+        """Returns the claims that have no node yet and can get one, each with that node in its status.
 
         No claim gets a node that is down: it has no data there, and a restore may be taking its companions away from there.
         """
-        new: dict[str, Obj] = {}
-        for workload, stored, first in ((one, *group) for one in workloads for group in self._groups(one)):
-            claims = [new.get(one["metadata"]["uid"], one) for one in stored]
-            place = common_place(map(place_of_claim, claims)) or (first if self._may_run(workload, first) else "")
-            unbound = [one for one in claims if not place_of_claim(one)]
-            if place not in ("", APART) and not self._is_down(place) and all(map(self._may_bind, unbound)):
-                new |= {one["metadata"]["uid"]: self._bound_to(place, one, workload) for one in unbound}
-        return list(new.values())
+        bound: dict[str, Obj] = {}
+        for workload in workloads:
+            for stored, first_place in self._claim_groups(workload):
+                claims = [bound.get(claim["metadata"]["uid"], claim) for claim in stored]
+                place = common_place(map(place_of_claim, claims)) or (first_place if self._may_run(workload, first_place) else "")
+                unbound = [claim for claim in claims if not place_of_claim(claim)]
+                if place not in ("", APART) and not self._is_down(place) and all(map(self._may_bind, unbound)):
+                    bound |= {claim["metadata"]["uid"]: self._bind_claim(place, claim, workload) for claim in unbound}
+        return list(bound.values())
 
     def _may_run(self, workload: Obj, place: str) -> bool:
-        """A claim's node gets the key to its copies, so a coordinator's word does not put it outside the named organisations."""
+        """True if the workload's organisations include the node at ``place``, which would get the key to the claim's backups."""
         metadata = metadata_of(workload)
         row = self._projection.object(KINDS["Workload"], object_id(metadata["namespace"], metadata["name"]))
         envelope = envelope_of(row) if row is not None and place else None
@@ -95,8 +102,8 @@ class ClaimPlaces:
             return envelope is not None
         return any(is_at(place, peer) and is_among(node, named) for peer, node in self._projection.members().items())
 
-    def _bound_to(self, place: str, claim: Obj, workload: Obj) -> Obj:
-        """A node before 0.8.0 has begun on the StatefulSet's own directory, so the claim has to name that one."""
+    def _bind_claim(self, place: str, claim: Obj, workload: Obj) -> Obj:
+        """Returns the claim with its place. On a node before 0.8.0 it also names the StatefulSet's directory, which is in use."""
         status = {**claim.get("status", {}), PLACES: [place]}
         if (own := as_own(workload, claim["metadata"]["name"])) and not self._writer.finds_claims(place):
             status[ORIGIN] = origin_text(own.origin)
@@ -105,22 +112,22 @@ class ClaimPlaces:
     def _may_bind(self, claim: Obj) -> bool:
         return bool(claim["spec"]) and not is_terminating(claim) and blocking_claim(claim, self._projection) is None
 
-    def _groups(self, workload: Obj) -> Iterator[tuple[list[Obj], str]]:
+    def _claim_groups(self, workload: Obj) -> Iterator[tuple[list[Obj], str]]:
         """Yields the claims that have to share a node, and the node that is to run the first replica that has them."""
         by_age = sorted(instances_of(workload, self._store), key=lambda instance: int(instance["spec"]["generation"]))
         newest = {instance["spec"]["replica"]: instance for instance in by_age}  # a former holder can still claim an older one
         held = filter(self._holders.find, newest.values())
-        instances = sorted(held, key=lambda one: int(one["spec"]["replica"]))
+        instances = sorted(held, key=lambda instance: int(instance["spec"]["replica"]))
         if own_volumes(workload):
-            begun = {one["spec"]["replica"]: one for one in instances if running_place(one)}
+            begun = {instance["spec"]["replica"]: instance for instance in instances if running_place(instance)}
             for replica, claims in claims_by_replica(workload, self._store).items():
                 if not all(map(place_of_claim, claims)):
                     yield claims, self._new_place(begun[replica], workload) if replica in begun else ""
             return
         generation = desired_of(workload).generation
-        places = (running_place(one) for one in instances if observed_of(one).generation == generation)
-        found = (self._store.find(KIND, workload["metadata"]["namespace"], name) for name in claims_of(workload, 0))
-        yield [one for one in found if one is not None], next(filter(None, places), "")
+        places = (running_place(instance) for instance in instances if observed_of(instance).generation == generation)
+        stored = (self._store.find(KIND, workload["metadata"]["namespace"], name) for name in claims_of(workload, 0))
+        yield [claim for claim in stored if claim is not None], next(filter(None, places), "")
 
     def _new_place(self, instance: Obj, workload: Obj) -> str:
         """Returns where a replica's new claims go; empty while its program still has the directory of a deleted one.
@@ -130,8 +137,8 @@ class ClaimPlaces:
         place, runs = running_place(instance), observed_of(instance).phase == "Running"
         return "" if runs and goes_by_claims(workload) and self._writer.finds_claims(place) else place
 
-    def _noted(self, workload: Obj) -> Obj | None:
-        """Returns the workload with what its claims say; None if it has that.
+    def _with_claim_status(self, workload: Obj) -> Obj | None:
+        """Returns the workload with its claims' places and restores in its status; None if the status is up to date.
 
         Nodes before 0.8.0 learn of a restore from the StatefulSet, so it repeats which of its claims are being restored.
         """
@@ -139,7 +146,9 @@ class ClaimPlaces:
         if places is not None and not same_places(places, places_of(workload)):
             change[PLACES] = list(places)
         if own_volumes(workload) and not unclaimed_directories(workload, self._store):
-            held = sorted(one for one, own in claims_by_replica(workload, self._store).items() if any(map(restoring_of, own)))
+            held = sorted(
+                replica for replica, claims in claims_by_replica(workload, self._store).items() if any(map(restoring_of, claims))
+            )
             if held != list(restoring_of(workload)):
                 change[RESTORING] = held
             if not goes_by_claims(workload) and not self._writer.obstacle(workload["metadata"]["namespace"]):

@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable
 
 from veil.identity import parse_peer_id
 from veil.node.instances.replicas import instances_of, object_of
-from veil.node.records.batch import look_at
+from veil.node.records.batch import reconcile_each
 from veil.objects.canonical import Admitted
 from veil.placement.ports import ClusterView
 from veil.placement.rules.eligibility import anchored, selected
@@ -37,19 +37,23 @@ class ReplicaCounts:
         self._apply = apply
 
     async def sync(self) -> None:
-        """Looks at all such workloads once."""
-        mine = [one for one in self._store.list("Workload") if one["spec"].get("everyNode") and self._acts(one)]
-        await look_at(mine, self._look, for_what="how many nodes should run it")
+        """Updates the number of replicas of each workload with ``everyNode``."""
+        workloads = [obj for obj in self._store.list("Workload") if obj["spec"].get("everyNode") and self._acts(obj)]
+        await reconcile_each(workloads, self._reconcile, for_what="how many nodes should run it")
 
-    async def _look(self, workload: Obj) -> None:
+    async def _reconcile(self, workload: Obj) -> None:
         count = self._count(workload)
         if count not in (None, workload["spec"]["replicas"]):
             await self._apply(Admitted.of({**workload, "spec": {**workload["spec"], "replicas": count}}), workload)
 
     def _count(self, workload: Obj) -> int | None:
         """Returns the number of replicas; None while the chain has no such workload here."""
-        found = anchored(self._view, object_id(workload["metadata"]["namespace"], workload["metadata"]["name"]))
-        return None if found is None else min(REPLICAS_MAX, len(selected(self._view, found.envelope) | self._holders(workload)))
+        on_chain = anchored(self._view, object_id(workload["metadata"]["namespace"], workload["metadata"]["name"]))
+        return (
+            None
+            if on_chain is None
+            else min(REPLICAS_MAX, len(selected(self._view, on_chain.envelope) | self._holders(workload)))
+        )
 
     def _holders(self, workload: Obj) -> set[PeerId]:
         """Returns the members that run a replica of the present template."""
@@ -57,9 +61,9 @@ class ReplicaCounts:
         members = {
             row.peer for row in self._view.nodes() if row.status in ("Active", "Cordoned") and row.down_incarnation is None
         }
-        held = set()
-        for one in instances_of(self._store, object_of(workload)):
-            peer = (one.get("status") or {}).get("peer")
-            if peer and observed_of(one).generation == generation:
-                held.add(parse_peer_id(peer))
-        return held & members
+        holders = set()
+        for instance in instances_of(self._store, object_of(workload)):
+            peer = (instance.get("status") or {}).get("peer")
+            if peer and observed_of(instance).generation == generation:
+                holders.add(parse_peer_id(peer))
+        return holders & members

@@ -12,7 +12,7 @@ from veil.manifest.ending import RECORD, WorkOutcome, ended, is_to_end
 from veil.manifest.kubernetes.once import is_once
 from veil.manifest.kubernetes.task_pools import is_task
 from veil.node.instances.replicas import instances_of, object_of
-from veil.node.records.batch import look_at
+from veil.node.records.batch import reconcile_each
 from veil.objects.canonical import Admitted
 from veil.objects.metadata.finalizers import finalizers_of
 from veil.rollout.instance import desired_of
@@ -44,35 +44,37 @@ class Endings:
         """When this node first saw each trial, by its uid. Its own clock counts, so that no other clock ends a question."""
 
     async def sync(self) -> None:
-        """Looks at all work once."""
+        """Records the end of finished work, and deletes expired work, orphaned runs and abandoned trials."""
         work = [workload for workload in self._store.grouped("Workload", _is_work).of(True) if self._acts(workload)]
         instances = {object_of(workload): instances_of(self._store, object_of(workload)) for workload in work}
 
-        async def look(workload: Obj) -> None:
-            await self._look(workload, instances[object_of(workload)])
+        async def reconcile(workload: Obj) -> None:
+            await self._reconcile(workload, instances[object_of(workload)])
 
-        async def forget(run: Obj) -> None:
+        async def delete(run: Obj) -> None:
             await self._delete(run)
 
-        left = [run for run in work if self._is_left(run)]
-        await look_at(left, forget, for_what="that its CronJob is gone")
-        await look_at([one for one in work if one not in left], look, for_what="how it ended")
-        await look_at(self._left_trials(), forget, for_what="that its question is over")
+        orphans = [run for run in work if self._is_orphaned_run(run)]
+        await reconcile_each(orphans, delete, for_what="that its CronJob is gone")
+        await reconcile_each([workload for workload in work if workload not in orphans], reconcile, for_what="how it ended")
+        await reconcile_each(self._abandoned_trials(), delete, for_what="that its question is over")
 
-    def _left_trials(self) -> list[Obj]:
-        trials = {one["metadata"]["uid"]: one for one in self._store.grouped("Workload", _is_trial).of(True)}
+    def _abandoned_trials(self) -> list[Obj]:
+        trials = {trial["metadata"]["uid"]: trial for trial in self._store.grouped("Workload", _is_trial).of(True)}
         now_s = self._clock.monotonic_s()
         self._trials_since_s = {uid: self._trials_since_s.get(uid, now_s) for uid in trials}
-        return [one for uid, one in trials.items() if now_s - self._trials_since_s[uid] >= TRIAL_LIFE_MAX_S and self._acts(one)]
+        return [
+            trial for uid, trial in trials.items() if now_s - self._trials_since_s[uid] >= TRIAL_LIFE_MAX_S and self._acts(trial)
+        ]
 
-    def _is_left(self, workload: Obj) -> bool:
+    def _is_orphaned_run(self, workload: Obj) -> bool:
         """True if it is a run of a CronJob that is not there any more."""
         metadata, run = metadata_of(workload), run_of(workload)
         cronjob = (metadata.get("labels") or {}).get(LABEL_CRONJOB, "")
         is_run = bool(cronjob) and run_name(cronjob, run.due_s) == run.name
         return is_run and self._store.find("CronJob", metadata["namespace"], cronjob) is None
 
-    async def _look(self, workload: Obj, instances: list[Obj]) -> None:
+    async def _reconcile(self, workload: Obj, instances: list[Obj]) -> None:
         if is_once(workload) and "deletionTimestamp" in workload["metadata"] and not finalizers_of(workload):
             return  # its end completes its deletion
         desired, record, now_s = desired_of(workload), ended(workload), int(self._clock.now_s())

@@ -18,7 +18,7 @@ from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts
 from veil.node.peers.member import LocalMember
 from veil.node.renewal.ports import OwnKeys
-from veil.node.renewal.renewer import LOOK_S, KeyRenewer
+from veil.node.renewal.renewer import SYNC_S, KeyRenewer
 from veil.node.renewal.statuses import KEY_RENEWAL
 from veil.node.renewal.writes import RegistryWrites
 
@@ -37,7 +37,7 @@ class RenewalCapability(Capability):
         )
 
     def loops(self) -> list[Periodic]:
-        return [Periodic("renewal of the keys", self._renewer.sync, LOOK_S, needs_chain=True)]
+        return [Periodic("renewal of the keys", self._renewer.sync, SYNC_S, needs_chain=True)]
 
     def protocols(self) -> Mapping[str, Handler]:
         return {KEY_RENEWAL: self._renewer.serve}

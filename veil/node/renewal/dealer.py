@@ -38,7 +38,7 @@ class OwnDealer:
         self._task: asyncio.Task[DealerOutcome] | None = None
         self._backoff = Backoff(PAUSE_FIRST_S, PAUSE_MAX_S)
         self._again_s = 0.0
-        self._said = ""
+        self._progress = ""
 
     @property
     def is_running(self) -> bool:
@@ -48,16 +48,16 @@ class OwnDealer:
         """Does the next step of a ceremony that has neither ended nor stopped."""
         if self._task is not None and self._task.done():
             task, self._task = self._task, None
-            self._ended(begun, task.result())
+            self._record_outcome(begun, task.result())
         elif absence := statuses.absence(begun.plan.dealers):
             return verdicts.waits(absence)
         elif self._task is None and begun.starts >= STARTS_MAX:
-            self._ledger.update(replace(begun, stopped=f"the ceremony was interrupted {STARTS_MAX} times. {self._said}"))
+            self._ledger.update(replace(begun, stopped=f"the ceremony was interrupted {STARTS_MAX} times. {self._progress}"))
         elif self._task is None and self._member.clock.monotonic_s() < self._again_s:
-            return verdicts.waits(f"the ceremony resumes after a pause: {self._said}")
+            return verdicts.waits(f"the ceremony resumes after a pause: {self._progress}")
         elif self._task is None:
             self._start(begun)
-        return verdicts.under_way(f"this node deals: {self._said}")
+        return verdicts.under_way(f"this node deals: {self._progress}")
 
     async def close(self) -> None:
         """Ends the process. The seeds stay, so that the ceremony can resume."""
@@ -82,15 +82,15 @@ class OwnDealer:
             reports=begun.reports,
             names=tuple(name_in(self._member.projection, peer) for peer in begun.plan.dealers),
         )
-        self._note("the dealer has started")
-        self._task = asyncio.create_task(self._machine.deal(order, self._note), name="dealer of the next keys")
+        self._note_progress("the dealer has started")
+        self._task = asyncio.create_task(self._machine.deal(order, self._note_progress), name="dealer of the next keys")
 
-    def _ended(self, begun: BegunRenewal, outcome: DealerOutcome) -> None:
-        self._note(outcome.message or "the keys are made")
+    def _record_outcome(self, begun: BegunRenewal, outcome: DealerOutcome) -> None:
+        self._note_progress(outcome.message or "the keys are made")
         if outcome.kind == "interrupted":
             self._again_s = self._member.clock.monotonic_s() + self._backoff.failed()
         else:
             self._ledger.update(replace(begun, made=outcome.digest, stopped=outcome.message))
 
-    def _note(self, text: str) -> None:
-        self._said = text
+    def _note_progress(self, text: str) -> None:
+        self._progress = text

@@ -40,40 +40,50 @@ class EpochHandover:
     def is_writer(self) -> bool:
         return self._member.identity.peer_id in self._writes.writers()
 
-    async def publish(self, statuses: CommitteeStatuses, made: bytes) -> ConditionVerdict:
+    async def publish(self, statuses: CommitteeStatuses, epoch_digest: bytes) -> ConditionVerdict:
         """Publishes the epoch once all its members have consented."""
-        if lack := statuses.lack("consent to the new keys", lambda _, one: one.made == made) or older_nodes(self._member):
+        if lack := statuses.lack("consent to the new keys", lambda _, status: status.made == epoch_digest) or older_nodes(
+            self._member
+        ):
             return verdicts.waits(lack)
-        epoch = await planned_epoch(self._member, statuses.plan, made)
+        epoch = await planned_epoch(self._member, statuses.plan, epoch_digest)
         dealer = name_in(self._member.projection, statuses.plan.dealers[0])
         command = f"`veil key publish $VEIL_DIR/renewal/epoch --keystore FILE` on {dealer}"
-        return await self._write(made, "publish", command, partial(self._writes.publish, epoch))
+        return await self._write(epoch_digest, "publish", command, partial(self._writes.publish, epoch))
 
-    async def activate(self, statuses: CommitteeStatuses, made: bytes) -> ConditionVerdict:
+    async def activate(self, statuses: CommitteeStatuses, epoch_digest: bytes) -> ConditionVerdict:
         """Activates the published epoch once all its members are prepared, and workloads can be placed in it."""
         projection, now_s, number = self._member.projection, self._member.clock.monotonic_s(), Epoch(statuses.plan.epoch)
-        lack = statuses.lack("NextKeysReady (`veil doctor` there)", lambda _, one: one.made == made and one.is_prepared)
+        lack = statuses.lack(
+            "NextKeysReady (`veil doctor` there)", lambda _, status: status.made == epoch_digest and status.is_prepared
+        )
         if lack := lack or older_nodes(self._member):
             return verdicts.waits(lack)
         members = projection.members().keys()  # no home node of an expelled organisation will ever send a demand
-        behind = {one for one in left_behind(projection, number) if members & projection.namespace(namespace_of(one)).homes}
-        if made not in self._ready_s:
-            self._ready_s, self._awaited = {made: now_s}, behind
+        behind = {
+            workload_id
+            for workload_id in left_behind(projection, number)
+            if members & projection.namespace(namespace_of(workload_id)).homes
+        }
+        if epoch_digest not in self._ready_s:
+            self._ready_s, self._awaited = {epoch_digest: now_s}, behind
         self._awaited = self._awaited & behind
-        waited_s = now_s - self._ready_s[made]
+        waited_s = now_s - self._ready_s[epoch_digest]
         if waited_s < SETTLE_S + SETTLE_PER_NODE_S * len(projection.members()):
             return verdicts.under_way("the committee is prepared, and nodes make their pads")
         if self._awaited and waited_s < DEMANDS_PATIENCE_S:
             return verdicts.waits(f"{len(self._awaited)} workloads have no demand for it yet: start their namespaces' home nodes")
         command = f"`veil key activate {number}{' --force' if self._awaited else ''} --keystore FILE`"
-        return await self._write(made, "activate", command, partial(self._writes.activate, number))
+        return await self._write(epoch_digest, "activate", command, partial(self._writes.activate, number))
 
     async def withdraw(self, row: EpochRow) -> ConditionVerdict:
         """Retires a prepared epoch that has lost a member."""
         command = f"`veil key retire {row.epoch}`"
         return await self._write(row.digest, "retire", command, partial(self._writes.withdraw, row.epoch))
 
-    async def _write(self, made: bytes, verb: str, command: str, write: Callable[[], Awaitable[None]]) -> ConditionVerdict:
+    async def _write(
+        self, epoch_digest: bytes, verb: str, command: str, write: Callable[[], Awaitable[None]]
+    ) -> ConditionVerdict:
         by_hand, now_s = f"a holder of KEY_ADMIN runs {command}", self._member.clock.monotonic_s()
         if not (writers := self._writes.writers()):
             return verdicts.needs_administrator(f"no node's account may {verb} it: {by_hand}")
@@ -83,9 +93,9 @@ class EpochHandover:
         if not self.is_writer:
             names = " or ".join(name_in(self._member.projection, peer) for peer in writers)
             return verdicts.waits(f"waiting for {names} to {verb} it, which needs `veil key renewal on` there; or {by_hand}")
-        if (last_s := self._written_s.get((made, verb))) is None or now_s - last_s >= WRITE_AGAIN_S:
+        if (last_s := self._written_s.get((epoch_digest, verb))) is None or now_s - last_s >= WRITE_AGAIN_S:
             await write()
-            self._written_s = {(made, verb): now_s}
+            self._written_s = {(epoch_digest, verb): now_s}
         if is_vote:
             return verdicts.waits(f"this node has voted to {verb} the keys, which more than half of the organisations have to do")
         return verdicts.waits(f"this node has asked the registry to {verb} it")

@@ -74,12 +74,12 @@ class RenewalLedger:
 
     def unfinished(self, plan: RenewalPlan) -> tuple[RenewalPlan, ...]:
         """Returns the ceremonies under the same active epoch in which a cheat may have had its chance."""
-        return tuple(one for one in self._record.unfinished if one.follows == plan.follows)
+        return tuple(earlier for earlier in self._record.unfinished if earlier.follows == plan.follows)
 
     def note_report(self, plan: RenewalPlan) -> None:
         """Records that the dealers can begin. A cheat can hide from this member that they do."""
         earlier = self.unfinished(plan)
-        if plan.runs != TWIN_RUNS and len(plan.dealers) > 1 and all(one.dealers != plan.dealers for one in earlier):
+        if plan.runs != TWIN_RUNS and len(plan.dealers) > 1 and all(other.dealers != plan.dealers for other in earlier):
             self._save(replace(self._record, unfinished=(*earlier, plan)))
 
     def _unusual_with(self, plan: RenewalPlan, grounds: RenewalGrounds) -> int:

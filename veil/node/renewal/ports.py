@@ -9,7 +9,7 @@ from veil.wire.nodes import KeyEpoch
 
 
 class OwnKeys(NamedTuple):
-    """Says how this node stands with the epoch that it works with, and with the prepared one."""
+    """Holds this node's state in the active epoch, and in the prepared one."""
 
     active: KeyEpoch
     used_part: float
@@ -20,7 +20,7 @@ class OwnKeys(NamedTuple):
 
 
 class RenewalMachine(Protocol):
-    """Does what takes this machine's programs."""
+    """Does the steps of a renewal that need this machine's programs."""
 
     def check_evaluator(self) -> None:
         """Raises Unavailable unless this machine can evaluate."""

@@ -31,9 +31,9 @@ from veil.wire.policy import least_version_in
 
 log = logging.getLogger(__name__)
 
-LOOK_S = 2.0
+SYNC_S = 2.0
 IDLE_S = 20.0
-"""A node looks every LOOK_S while a renewal gets on or its first keys are missing, and otherwise this often."""
+"""How often an idle node checks. While a renewal advances or the first keys are missing, it checks every SYNC_S."""
 
 PATIENCE_S = 120.0
 """A wait for the same thing turns the condition False after this long. Shorter ones are part of every renewal."""
@@ -61,18 +61,22 @@ class KeyRenewer:
         self._consent: StandingConsent | None = None
         self._seats: tuple[PeerId, ...] = ()
         self._status = RenewalStatus(state="on")
-        self._found = verdicts.not_due("this node has not read the chain yet")
-        self._found_s = self._next_s = 0.0
+        self._last_verdict = verdicts.not_due("this node has not read the chain yet")
+        self._verdict_since_s = self._next_s = 0.0
 
     @property
     def verdict(self) -> ConditionVerdict:
         """Returns how far the renewal is, and who has to act."""
-        is_fresh = self._member.clock.monotonic_s() - self._found_s < PATIENCE_S
-        return verdicts.under_way(self._found.message) if is_fresh and self._found.reason == "RenewalWaits" else self._found
+        is_fresh = self._member.clock.monotonic_s() - self._verdict_since_s < PATIENCE_S
+        return (
+            verdicts.under_way(self._last_verdict.message)
+            if is_fresh and self._last_verdict.reason == "RenewalWaits"
+            else self._last_verdict
+        )
 
     async def serve(self, peer: PeerId, payload: bytes) -> bytes:
         """Answers with what the last pass found, so that a question causes no work."""
-        return encode(RenewalStatus(state="stopped") if self._found.reason == "RenewalStopped" else self._status)
+        return encode(RenewalStatus(state="stopped") if self._last_verdict.reason == "RenewalStopped" else self._status)
 
     async def sync(self) -> None:
         """Does the next step, if there is one."""
@@ -83,20 +87,20 @@ class KeyRenewer:
             is_founding = bool(self._seats) and self._member.projection.active_epoch() is None
             if (consent, seats) == (self._consent, self._seats) and now_s < self._next_s and not is_founding:
                 return
-            begun, found = self._seat.ledger.begun, await self._step()
+            begun, verdict = self._seat.ledger.begun, await self._step()
             if is_founding and begun != self._seat.ledger.begun:
-                found = await self._step()
+                verdict = await self._step()
         except NoPlan as error:
             await self.close()
-            found = verdicts.stopped(error.message)
+            verdict = verdicts.stopped(error.message)
         except VeilError as error:
-            found = verdicts.waits("; ".join(filter(None, (error.message, error.hint))))
+            verdict = verdicts.waits("; ".join(filter(None, (error.message, error.hint))))
         except OSError as error:
-            found = verdicts.waits(f"{error.filename or 'the directory of this node'}: {error.strerror}")
-        if found != self._found:
-            self._found, self._found_s = found, now_s
+            verdict = verdicts.waits(f"{error.filename or 'the directory of this node'}: {error.strerror}")
+        if verdict != self._last_verdict:
+            self._last_verdict, self._verdict_since_s = verdict, now_s
             if self._consent is not None:
-                log.info("renewal of the keys: %s", found.message or "not due")
+                log.info("renewal of the keys: %s", verdict.message or "not due")
         self._next_s = now_s if self.verdict.reason == "RenewalUnderWay" else now_s + IDLE_S
 
     async def close(self) -> None:
@@ -122,7 +126,7 @@ class KeyRenewer:
                 if active
                 else "this node does not work with an active epoch (KeysReady)"
             )
-        return await self._follow(await self._kept_plan(active.digest) or await self._next_plan(keys), keys)
+        return await self._follow_plan(await self._kept_plan(active.digest) or await self._next_plan(keys), keys)
 
     async def _make_first(self, terms: MembershipTerms) -> ConditionVerdict:
         if len(self._seats) < terms.founders:
@@ -135,12 +139,12 @@ class KeyRenewer:
             )
         number, seats = next_number(self._member.projection, None), oldest_organisations(self._seats)
         wanted = _key_plan(terms.plan).for_cluster(least_version_in(self._member.projection.policy()))
-        return await self._follow(await self._kept_plan(b"") or first_plan(wanted, number, seats), None)
+        return await self._follow_plan(await self._kept_plan(b"") or first_plan(wanted, number, seats), None)
 
-    async def _follow(self, plan: RenewalPlan, keys: OwnKeys | None) -> ConditionVerdict:
+    async def _follow_plan(self, plan: RenewalPlan, keys: OwnKeys | None) -> ConditionVerdict:
         seat, projection = self._seat, self._member.projection
-        if held := await self._settle(plan):
-            return held
+        if obstacle := await self._settle(plan):
+            return obstacle
         self._status = self._own_status(plan, keys)
         if self._member.identity.peer_id not in plan.committee and not self._handover.is_writer:
             if keys is None:
@@ -153,9 +157,9 @@ class KeyRenewer:
             subject = f"epoch {plan.epoch}{cause and f' ({cause})'}"
         else:
             return verdicts.not_due((absence := statuses.absence(plan.committee)) and f"a renewal would wait: {absence}")
-        found = await self._renew(statuses)
+        verdict = await self._renew(statuses)
         self._status = replace(self._status, report=seat.report(plan))
-        return found._replace(message=f"{subject}: {found.message}")
+        return verdict._replace(message=f"{subject}: {verdict.message}")
 
     async def _settle(self, plan: RenewalPlan) -> ConditionVerdict | None:
         """Leaves a ceremony of another plan, and consents to keys that are made. Returns what keeps the node from going on."""
@@ -231,7 +235,7 @@ class KeyRenewer:
             return await self._handover.activate(statuses, made)
         if not begun and self._member.identity.peer_id in statuses.plan.committee:
             return await self._seat.begin(statuses)
-        return await self._handover.publish(statuses, made) if made else statuses.of_dealers()
+        return await self._handover.publish(statuses, made) if made else statuses.dealers_verdict()
 
 
 @cache

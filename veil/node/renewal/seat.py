@@ -83,14 +83,14 @@ class OwnSeat:
         if made := statuses.made():
             await planned_epoch(self._member, begun.plan, made)
             self.ledger.update(replace(begun, made=made))
-        return statuses.of_dealers()
+        return statuses.dealers_verdict()
 
     def consent(self, begun: BegunRenewal) -> bool:
         """Consents to the epoch that was made. False if the operator has consented to another one of its number."""
         number = Epoch(begun.plan.epoch)
-        if (said := self._consents.consents().get(number)) is None:
-            self._consents.put_consent(number, said := OperatorConsent(digest=begun.made, alone=False))
-        return said.digest == begun.made
+        if (consent := self._consents.consents().get(number)) is None:
+            self._consents.put_consent(number, consent := OperatorConsent(digest=begun.made, alone=False))
+        return consent.digest == begun.made
 
     def is_checking(self, begun: BegunRenewal) -> bool:
         """True while the dealer works between the pick and the end of its checks. Ending it would leave all others suspect."""
@@ -104,8 +104,8 @@ class OwnSeat:
             if begun.stopped:
                 return
             if self._suspects().intersection(begun.plan.dealers):
-                said = "the plan changed before the ceremony was checked, and a new ceremony could give a cheat another chance"
-                self.ledger.update(replace(begun, stopped=f"{said}. End this one with `veil key ceremony --give-up`"))
+                reason = "the plan changed before the ceremony was checked, and a new ceremony could give a cheat another chance"
+                self.ledger.update(replace(begun, stopped=f"{reason}. End this one with `veil key ceremony --give-up`"))
                 return
         if unfinished_epoch(self._directory / STATE) == begun.plan.epoch:
             with self._files.locked():

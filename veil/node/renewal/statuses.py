@@ -94,7 +94,7 @@ class CommitteeStatuses:
         named = {self.heard[peer].made if peer in self.heard else b"" for peer in self.plan.dealers}
         return made if len(made := named.pop()) == DIGEST_BYTES and not named else b""
 
-    def of_dealers(self) -> ConditionVerdict:
+    def dealers_verdict(self) -> ConditionVerdict:
         """Returns the state of a node that does not deal, until the dealers have made the epoch."""
         if absence := self.absence(self.plan.committee):
             return verdicts.waits(absence)
@@ -120,8 +120,8 @@ async def ask_committee(mesh: Mesh, projection: Projection, plan: RenewalPlan, o
             return MemberAbsence.NOT_READY
         return status if status.plan == digest(plan) else MemberAbsence.OTHER_PLAN
 
-    found = dict(zip(plan.committee, await asyncio.gather(*(ask(PeerId(peer)) for peer in plan.committee)), strict=True))
-    heard = {peer: one for peer, one in found.items() if isinstance(one, RenewalStatus)}
+    answers = dict(zip(plan.committee, await asyncio.gather(*(ask(PeerId(peer)) for peer in plan.committee)), strict=True))
+    heard = {peer: answer for peer, answer in answers.items() if isinstance(answer, RenewalStatus)}
     return CommitteeStatuses(
-        projection, plan, heard, {peer: one for peer, one in found.items() if isinstance(one, MemberAbsence)}
+        projection, plan, heard, {peer: answer for peer, answer in answers.items() if isinstance(answer, MemberAbsence)}
     )

@@ -16,8 +16,8 @@ async def planned_epoch(member: LocalMember, plan: RenewalPlan, made: bytes) -> 
     epoch = decode_epoch(await member.mesh.get(Digest(made)))
     check_dealers(member.cluster, epoch)
     signers = plan.dealers if len(plan.dealers) > 1 else ()
-    found = (epoch.epoch, epoch.mode, epoch.parameters, epoch.threshold, epoch.committee, dealers_of(epoch), epoch.seals_marks)
-    if found != (plan.epoch, plan.mode, plan.parameters, plan.threshold, plan.committee, signers, True):
+    actual = (epoch.epoch, epoch.mode, epoch.parameters, epoch.threshold, epoch.committee, dealers_of(epoch), epoch.seals_marks)
+    if actual != (plan.epoch, plan.mode, plan.parameters, plan.threshold, plan.committee, signers, True):
         raise Untrusted("the dealers name another epoch than this node has planned", hint="warn the other operators")
     return epoch
 
@@ -27,6 +27,6 @@ def older_nodes(member: LocalMember) -> str:
     feature, projection = compatibility.KEY_RENEWAL, member.projection
     if feature.is_in(least_version_in(projection.policy())):
         return ""
-    known = {member.identity.peer_id, *(one.peer for one in member.mesh.members() if knows(feature, one.metadata))}
-    names = ", ".join(sorted(row.name for peer, row in projection.members().items() if peer not in known))
+    up_to_date = {member.identity.peer_id, *(other.peer for other in member.mesh.members() if knows(feature, other.metadata))}
+    names = ", ".join(sorted(row.name for peer, row in projection.members().items() if peer not in up_to_date))
     return names and f"every node needs Veil {feature.version} or later: update and start {names}, or remove them"

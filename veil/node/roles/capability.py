@@ -18,7 +18,7 @@ from veil.node.roles.sharing import ROLES, RoleSharing
 from veil.types import Address
 
 LOOP = "roles"
-LOOK_S = 3.0
+SYNC_S = 3.0
 
 
 class RolesCapability(Capability):
@@ -35,12 +35,12 @@ class RolesCapability(Capability):
             lambda namespace: bool(state.store.list(GUEST, namespace)),
         )
         self._opened: tuple[Address, RoleSharing] | None = None
-        self._shown: RoleBook | None = None
-        state.projection.subscribe(self._registry_changed)
+        self._shown_book: RoleBook | None = None
+        state.projection.subscribe(self._on_registry_change)
 
     def loops(self) -> list[Periodic]:
         kinds = (*ROLE_KINDS, *BINDING_KINDS, "Namespace")
-        return [Periodic(LOOP, self._sync, LOOK_S, needs_chain=True, woken_by_kinds=kinds)]
+        return [Periodic(LOOP, self._sync, SYNC_S, needs_chain=True, woken_by_kinds=kinds)]
 
     def protocols(self) -> Mapping[str, Handler]:
         return {ROLES: lambda sender, payload: self._sharing().serve(sender, payload)}
@@ -57,8 +57,8 @@ class RolesCapability(Capability):
         """Returns the book, which the store shows from then on. Raises Unavailable while the organisation is uncertain."""
         if not self._node.state.follower.caught_up:
             raise Unavailable("this node is still reading the chain", hint="try again in a moment")
-        if (book := self._sharing().book) is not self._shown:
-            self._shown = book
+        if (book := self._sharing().book) is not self._shown_book:
+            self._shown_book = book
             book.show()
         return book
 
@@ -66,7 +66,7 @@ class RolesCapability(Capability):
         sharing = self._sharing()
         return sharing.book.in_effect() if sharing.is_current else RolesInEffect(is_known=False)
 
-    def _registry_changed(self) -> None:
+    def _on_registry_change(self) -> None:
         if self._opened is not None:
             self._opened[1].book.namespaces_changed()
 

@@ -42,11 +42,10 @@ class OwnOrganisation:
         return (node.organisation_name if node else "") or self.id()
 
     def other_nodes(self) -> set[PeerId]:
-        """Returns its other members."""
+        """Returns the organisation's other nodes."""
         own, members = self.id(), self._projection.members().values()
-        return {one.peer for one in members if one.confirmed_operator and self._access.common_account(one.operator) == own} - {
-            self._peer
-        }
+        peers = {node.peer for node in members if node.confirmed_operator and self._access.common_account(node.operator) == own}
+        return peers - {self._peer}
 
     def life_of(self, namespace: str) -> bytes | None:
         """Returns what tells the namespace apart from others that had its name; None if there is none."""
@@ -55,33 +54,39 @@ class OwnOrganisation:
         return None if envelope is None else envelope.uid + self._projection.life(envelope.object_id).name
 
     def refusal(self, action: ApiAction) -> str:
-        """Returns why the registry does not allow ``action``, if so. Objects need no such check for reading: a node opens only
-        those that it may."""
+        """Returns why the registry forbids ``action``; empty if it allows it.
+
+        Reading objects needs no such check, because a node can open only those that it may read.
+        """
         is_write = action.verb in _WRITES and (action.group, action.resource) in _ANCHORED
         content = SUBRESOURCES.get(action.subresource)
         if not action.namespace or (content is Content.LOGS and self._hosts(action.namespace)):
             return ""
         if content is Content.LOGS or content is Content.COMMANDS:
-            return self._unread(action.namespace, content)
+            return self._read_refusal(action.namespace, content)
         if not is_write or action.subresource not in ("", "scale", "restore", "undelete"):
             return ""
         if action.resource == "pods" and action.verb.startswith("delete"):  # a restart, unless the pod has no owner
-            return self._unread(action.namespace, Content.COMMANDS) and self._unwritten(action)
-        return self._unwritten(action)
+            return self._read_refusal(action.namespace, Content.COMMANDS) and self._write_refusal(action)
+        return self._write_refusal(action)
 
-    def _unread(self, namespace: str, content: Content) -> str:
-        of = namespace_id(namespace)
-        if self._operator in self._access.owners(of) or reads(self._access.parties(self._peer, of), content):
+    def _read_refusal(self, namespace: str, content: Content) -> str:
+        space_id = namespace_id(namespace)
+        if self._operator in self._access.owners(space_id) or reads(self._access.parties(self._peer, space_id), content):
             return ""
         return f'the registry gives this node no right to {content} in the namespace "{namespace}"'
 
-    def _unwritten(self, action: ApiAction) -> str:
-        of, row, is_itself = namespace_id(action.namespace), self._namespace(action.namespace), action.resource == "namespaces"
+    def _write_refusal(self, action: ApiAction) -> str:
+        space_id, row, is_itself = (
+            namespace_id(action.namespace),
+            self._namespace(action.namespace),
+            action.resource == "namespaces",
+        )
         if row is None:
             return "" if is_itself else f'there is no namespace "{action.namespace}"'
         needed = Right.EDIT if action.resource == "gitsources" else Right.WRITE
-        is_given = not is_itself and needed in Right(self._projection.rights(of, row.owner, self._operator))
-        if is_given or self._operator in self._access.owners(of):
+        is_given = not is_itself and needed in Right(self._projection.rights(space_id, row.owner, self._operator))
+        if is_given or self._operator in self._access.owners(space_id):
             return ""
         return f"the registry does not let this node's account, {self._operator}, {action}"
 

@@ -58,9 +58,11 @@ class RoleSharing:
         self.book.forget_ended()
         others = self._others()
         others -= {
-            one.peer for one in members if one.peer in others and one.metadata and not knows(compatibility.ROLES, one.metadata)
+            member.peer
+            for member in members
+            if member.peer in others and member.metadata and not knows(compatibility.ROLES, member.metadata)
         }
-        present = others & {one.peer for one in members if one.state in (PeerState.ALIVE, PeerState.SUSPECT)}
+        present = others & {member.peer for member in members if member.state in (PeerState.ALIVE, PeerState.SUSPECT)}
         self._due_s = {peer: due_s for peer, due_s in self._due_s.items() if peer in present and due_s > now_s}
         due = [peer for peer in present if peer not in self._due_s or self._announced.get(peer) != self.book.write_count]
         self._due_s |= dict.fromkeys(due, now_s + REFRESH_S * math.ceil(len(others) / NODES_PER_REFRESH))
@@ -77,10 +79,10 @@ class RoleSharing:
 
     async def _fetch(self, peer: PeerId) -> bool:
         """Returns whether there is nothing left to fetch."""
-        count, heard, is_whole = self.book.write_count, list[bytes](), True
+        count, received, is_whole = self.book.write_count, list[bytes](), True
         for _ in range(SCOPES_PER_PASS_MAX):
             question = RolesQuestion(
-                known=(*self.book.scopes(), *heard), has_news=not heard and self._announced.get(peer) != count
+                known=(*self.book.scopes(), *received), has_news=not received and self._announced.get(peer) != count
             )
             if not (reply := await self._mesh.request(peer, ROLES, encode(question))):
                 return False
@@ -89,7 +91,7 @@ class RoleSharing:
                 self._announced[peer] = count
                 self.is_current |= answer.is_current
                 return is_whole
-            heard.append(sha256(encode(answer.scope)))
+            received.append(sha256(encode(answer.scope)))
             try:
                 is_whole &= self.book.hear(answer.scope)
             except (WireInvalid, LimitExceeded) as error:  # revocations in other scopes still have to arrive

@@ -33,14 +33,14 @@ from veil.wire.peers.use import InstanceUse
 
 log = logging.getLogger(__name__)
 
-LOOK_S = {"dev": 3.0, "lan": 15.0, "wan": 15.0}
-"""The time between two looks, by preset: Kubernetes' default, and less where a person watches."""
+SYNC_S = {"dev": 3.0, "lan": 15.0, "wan": 15.0}
+"""The time between two decisions, by preset: Kubernetes' default, and less where a person watches."""
 
 Used = Mapping[tuple[str, str], InstanceUse]
 
 
 @dataclass(slots=True)
-class _Memory:
+class _ScalerState:
     """Holds what is known of one autoscaler and one workload since this node began to act for them."""
 
     history: ScalingHistory
@@ -50,10 +50,10 @@ class _Memory:
 
 
 @dataclass(frozen=True, slots=True)
-class _Look:
+class _ScalingStep:
     autoscaler: Obj
     workload: Obj
-    memory: _Memory
+    state: _ScalerState
     decision: ScalingDecision
     is_counted: bool
 
@@ -63,7 +63,7 @@ class _Look:
 
 
 class Autoscalers:
-    """Acts for the autoscalers that this node is in charge of; ``apply`` is the writer's. :meth:`sync` is one look."""
+    """Acts for the autoscalers that this node is in charge of. ``apply`` is the writer's."""
 
     def __init__(
         self,
@@ -81,113 +81,124 @@ class Autoscalers:
         self._statuses = statuses
         self._use = use
         self._apply = apply
-        self._memories: dict[str, dict[tuple[str, str], _Memory]] = {}
+        self._states: dict[str, dict[tuple[str, str], _ScalerState]] = {}
         """By namespace, then by the uids of autoscaler and workload."""
         self._budgets: dict[str, GrowthBudget] = {}
 
     async def sync(self) -> None:
-        """Looks once at all of them. Each winner is asked once, and the writes share a transaction."""
+        """Decides once for each autoscaler. Each winner is asked once, and the writes share a transaction."""
         autoscalers = self._store.list(KIND)
-        ours = set(filter(self._statuses.acts, {one["metadata"]["namespace"] for one in autoscalers}))
-        self._memories = {namespace: self._memories.get(namespace, {}) for namespace in ours}
-        self._budgets = {name: one for name, one in self._budgets.items() if one.used_at(self._clock.now_s())}
+        ours = set(filter(self._statuses.acts, {autoscaler["metadata"]["namespace"] for autoscaler in autoscalers}))
+        self._states = {namespace: self._states.get(namespace, {}) for namespace in ours}
+        self._budgets = {name: budget for name, budget in self._budgets.items() if budget.used_at(self._clock.now_s())}
         if not ours:
             return
-        scaled = {(namespace, target_name(one)) for one in autoscalers if (namespace := one["metadata"]["namespace"]) in ours}
+        scaled = {
+            (namespace, target_name(autoscaler))
+            for autoscaler in autoscalers
+            if (namespace := autoscaler["metadata"]["namespace"]) in ours
+        }
         instances = [
-            one for one in self._store.list("Instance") if (one["metadata"]["namespace"], one["spec"]["workload"]) in scaled
+            instance
+            for instance in self._store.list("Instance")
+            if (instance["metadata"]["namespace"], instance["spec"]["workload"]) in scaled
         ]
         now_s = self._clock.now_s()  # winners measure soon after the question, however long the slowest answer takes
         used = await self._use.used(instances)
-        ends = await asyncio.gather(*(self._look_at(namespace, used, now_s) for namespace in ours), return_exceptions=True)
-        for unforeseen in filter(None, ends):
+        errors = await asyncio.gather(
+            *(self._scale_namespace(namespace, used, now_s) for namespace in ours), return_exceptions=True
+        )
+        for unforeseen in filter(None, errors):
             raise unforeseen
 
-    async def _look_at(self, namespace: str, used: Used, now_s: float) -> None:
+    async def _scale_namespace(self, namespace: str, used: Used, now_s: float) -> None:
         """Decides for one autoscaler after the other, because they share the namespace's budget."""
         if not self._statuses.acts(namespace):
             return
-        autoscalers, known = self._store.list(KIND, namespace), self._memories[namespace]
-        statuses = [one.get("status") or {} for one in autoscalers]
+        autoscalers, previous = self._store.list(KIND, namespace), self._states[namespace]
+        statuses = [autoscaler.get("status") or {} for autoscaler in autoscalers]
         statuses += [self._budgets[namespace].shown(now_s)] if namespace in self._budgets else []
         self._budgets[namespace] = GrowthBudget.of(statuses, self._view.policy().replicas_per_hour, now_s)
-        self._memories[namespace], looks, promised = {}, [], 0
+        self._states[namespace], steps, promised = {}, [], 0
         for autoscaler in autoscalers:
             target = target_of(autoscaler, autoscalers, self._store.find("Workload", namespace, target_name(autoscaler)))
             if not isinstance(target, ScaleTarget):
                 self._show(autoscaler, target, {}, now_s)
                 continue
             uids = autoscaler["metadata"]["uid"], target.workload["metadata"]["uid"]
-            memory = self._memories[namespace][uids] = known.get(uids) or _Memory(_inherited(autoscaler))
-            looks.append(look := self._decide(autoscaler, target, memory, used, promised, now_s))
-            promised += max(0, look.change) if look.is_counted else 0
-        await asyncio.gather(*(self._carry_out(look, now_s) for look in looks))
+            state = self._states[namespace][uids] = previous.get(uids) or _ScalerState(_initial_history(autoscaler))
+            steps.append(step := self._decide(autoscaler, target, state, used, promised, now_s))
+            promised += max(0, step.change) if step.is_counted else 0
+        await asyncio.gather(*(self._carry_out(step, now_s) for step in steps))
 
-    def _decide(self, autoscaler: Obj, target: ScaleTarget, memory: _Memory, used: Used, promised: int, now_s: float) -> _Look:
-        """``promised``: the replicas that other autoscalers of the namespace are about to add."""
+    def _decide(
+        self, autoscaler: Obj, target: ScaleTarget, state: _ScalerState, used: Used, promised: int, now_s: float
+    ) -> _ScalingStep:
+        """Decides for one autoscaler. ``promised`` counts the replicas that the namespace's others are about to add."""
         workload = target.workload
         namespace, replicas = workload["metadata"]["namespace"], workload["spec"]["replicas"]
         is_counted, has_other_nodes = self._limits_on(workload)
-        if memory.unsure is not None and memory.unsure[1] == replicas:
-            self._note_step(namespace, memory, replicas - memory.unsure[0], is_counted, now_s)
-        memory.unsure = None
-        everything = self._store.list("Instance", namespace)
-        instances = [one for one in everything if one["spec"]["workload"] == workload["metadata"]["name"]]
-        figures = {name: use for one in instances if (use := used.get((namespace, name := one["metadata"]["name"])))}
+        if state.unsure is not None and state.unsure[1] == replicas:
+            self._note_step(namespace, state, replicas - state.unsure[0], is_counted, now_s)
+        state.unsure = None
+        in_namespace = self._store.list("Instance", namespace)
+        instances = [instance for instance in in_namespace if instance["spec"]["workload"] == workload["metadata"]["name"]]
+        names = (instance["metadata"]["name"] for instance in instances)
+        figures = {name: used[namespace, name] for name in names if (namespace, name) in used}
         is_limited = _any_at_limit(instances) or (is_counted and not has_other_nodes)
-        room = 0 if _any_at_limit(everything) else max(0, self._budgets[namespace].room(now_s) - promised)
-        seen = ScaledWorkload(
+        room = 0 if _any_at_limit(in_namespace) else max(0, self._budgets[namespace].room(now_s) - promised)
+        observed = ScaledWorkload(
             replicas=replicas,
             requests=target.requests,
-            loads=loads_of(replicas, instances, figures, memory.counts, now_s),
+            loads=loads_of(replicas, instances, figures, state.counts, now_s),
             waiting=waiting_of(replicas, instances),
             room=room if is_limited else None,
         )
-        decision = decide(autoscaler["spec"], seen, memory.history, now_s)
-        memory.history, memory.counts = decision.history, counts_of(instances, figures, now_s)
-        return _Look(autoscaler, workload, memory, decision, is_counted)
+        decision = decide(autoscaler["spec"], observed, state.history, now_s)
+        state.history, state.counts = decision.history, counts_of(instances, figures, now_s)
+        return _ScalingStep(autoscaler, workload, state, decision, is_counted)
 
     def _limits_on(self, workload: Obj) -> tuple[bool, bool]:
         """Returns whether the workload may run on nodes to which the hourly limit applies, and whether on others."""
-        of = object_id(workload["metadata"]["namespace"], workload["metadata"]["name"])
-        found = anchored(self._view, of)
-        if found is None or not self._view.policy().replicas_per_hour:
+        workload_id = object_id(workload["metadata"]["namespace"], workload["metadata"]["name"])
+        on_chain = anchored(self._view, workload_id)
+        if on_chain is None or not self._view.policy().replicas_per_hour:
             return False, True
-        able, strangers = eligible(self._view, found.envelope), strangers_of(self._view, of)
-        return bool(able & strangers), bool(able - strangers)
+        candidates, strangers = eligible(self._view, on_chain.envelope), strangers_of(self._view, workload_id)
+        return bool(candidates & strangers), bool(candidates - strangers)
 
-    def _note_step(self, namespace: str, memory: _Memory, change: int, is_counted: bool, now_s: float) -> None:
-        memory.history = memory.history.with_step(change, now_s)
+    def _note_step(self, namespace: str, state: _ScalerState, change: int, is_counted: bool, now_s: float) -> None:
+        state.history = state.history.with_step(change, now_s)
         if is_counted:
             self._budgets[namespace] = self._budgets[namespace].spend(change, now_s)
 
-    async def _carry_out(self, look: _Look, now_s: float) -> None:
-        decision, verdicts = look.decision, dict(look.decision.verdicts)
-        fields: Obj = {"currentReplicas": look.workload["spec"]["replicas"], "desiredReplicas": decision.replicas}
+    async def _carry_out(self, step: _ScalingStep, now_s: float) -> None:
+        decision, verdicts = step.decision, dict(step.decision.verdicts)
+        fields: Obj = {"currentReplicas": step.workload["spec"]["replicas"], "desiredReplicas": decision.replicas}
         fields |= {"currentMetrics": list(decision.current_metrics)} if decision.current_metrics else {}
-        if look.change:
-            verdicts[ABLE] = await self._write(look, now_s)
+        if step.change:
+            verdicts[ABLE] = await self._write(step, now_s)
             fields |= {"lastScaleTime": rfc3339(now_s)} if verdicts[ABLE].holds else {}
-        self._show(look.autoscaler, verdicts, fields, now_s)
+        self._show(step.autoscaler, verdicts, fields, now_s)
 
-    async def _write(self, look: _Look, now_s: float) -> ScalingVerdict:
-        workload, replicas = look.workload, look.decision.replicas
+    async def _write(self, step: _ScalingStep, now_s: float) -> ScalingVerdict:
+        workload, replicas = step.workload, step.decision.replicas
         try:
             await self._apply(Admitted.of({**workload, "spec": {**workload["spec"], "replicas": replicas}}), workload)
         except VeilError as error:
             if not isinstance(error, Conflict | Refused):
-                look.memory.unsure = workload["spec"]["replicas"], replicas
+                step.state.unsure = workload["spec"]["replicas"], replicas
             log.info("%s is not scaled: %s: %s", workload["metadata"]["name"], error.reason, error.message)
             return not_rescaled(error)
-        self._note_step(workload["metadata"]["namespace"], look.memory, look.change, look.is_counted, now_s)
-        return rescaled(look.decision)
+        self._note_step(workload["metadata"]["namespace"], step.state, step.change, step.is_counted, now_s)
+        return rescaled(step.decision)
 
     def _show(self, autoscaler: Obj, verdicts: Mapping[str, ScalingVerdict], fields: Obj, now_s: float) -> None:
         spent = self._budgets[autoscaler["metadata"]["namespace"]].shown(now_s)
         self._statuses.show(autoscaler, status_of(autoscaler, verdicts, fields | spent, now_s))
 
 
-def _inherited(autoscaler: Obj) -> ScalingHistory:
+def _initial_history(autoscaler: Obj) -> ScalingHistory:
     """Returns the history with which this node begins: it knows only when the number last changed."""
     history = ScalingHistory()
     with suppress(KeyError, ValueError):

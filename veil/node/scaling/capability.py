@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from veil.mesh.ports import Handler
 from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts
-from veil.node.scaling.autoscalers import LOOK_S, Autoscalers
+from veil.node.scaling.autoscalers import SYNC_S, Autoscalers
 from veil.node.scaling.statuses import AUTOSCALERS, STATUSES_S, AutoscalerStatuses
 
 
@@ -29,7 +29,7 @@ class AutoscalingCapability(Capability):
 
     def loops(self) -> list[Periodic]:
         return [
-            Periodic("autoscalers", self._autoscalers.sync, LOOK_S[self._settings.preset], needs_chain=True),
+            Periodic("autoscalers", self._autoscalers.sync, SYNC_S[self._settings.preset], needs_chain=True),
             Periodic("statuses of autoscalers", self._statuses.sync, STATUSES_S, needs_chain=True),
         ]
 

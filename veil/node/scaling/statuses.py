@@ -79,20 +79,20 @@ class AutoscalerStatuses:
 
     async def sync(self) -> None:
         """Asks the other home nodes. A node that is no home node shows no figures, also if it was one before."""
-        for namespace in sorted({one["metadata"]["namespace"] for one in self._store.list(KIND)}):
+        for namespace in sorted({autoscaler["metadata"]["namespace"] for autoscaler in self._store.list(KIND)}):
             if self._mesh.peer_id not in self._homes(namespace):
-                for one in self._store.list(KIND, namespace):
-                    self.show(one, status_of(one, {ABLE: _WITHHELD}, {}, self._clock.now_s()))
+                for autoscaler in self._store.list(KIND, namespace):
+                    self.show(autoscaler, status_of(autoscaler, {ABLE: _WITHHELD}, {}, self._clock.now_s()))
             else:
-                await asyncio.gather(*(self._fetch(namespace, peer) for peer in self._to_ask(namespace)))
+                await asyncio.gather(*(self._fetch(namespace, peer) for peer in self._peers_to_ask(namespace)))
 
-    def _to_ask(self, namespace: str) -> list[PeerId]:
+    def _peers_to_ask(self, namespace: str) -> list[PeerId]:
         """Returns the node that acts. That node asks the others, one of which may have acted while it was away."""
         acting = self._acting(namespace)
         able = {
-            one.peer
-            for one in self._mesh.members()
-            if one.state is PeerState.ALIVE and knows(compatibility.AUTOSCALERS, one.metadata)
+            member.peer
+            for member in self._mesh.members()
+            if member.state is PeerState.ALIVE and knows(compatibility.AUTOSCALERS, member.metadata)
         }
         others = [peer for peer in self._homes(namespace) if peer in able and peer != self._mesh.peer_id]
         return [peer for peer in others if acting in (peer, self._mesh.peer_id)]
@@ -104,31 +104,33 @@ class AutoscalerStatuses:
         question = encode(AutoscalersQuestion(namespace=namespace_id(namespace)))
         try:
             answer = decode(await self._mesh.request(peer, AUTOSCALERS, question, deadline_s=ASK_DEADLINE_S), AutoscalersAnswer)
-            told = {one.object_id: msgspec.json.decode(one.status, type=Obj) for one in answer.autoscalers}
+            reported = {
+                autoscaler.object_id: msgspec.json.decode(autoscaler.status, type=Obj) for autoscaler in answer.autoscalers
+            }
         except (VeilError, msgspec.DecodeError, UnicodeDecodeError) as error:
             log.info("%s does not report the status of the autoscalers in %s: %s", peer_id_text(peer)[-8:], namespace, error)
             return
-        for one in self._store.list(KIND, namespace):
-            status, known = told.get(object_id(namespace, one["metadata"]["name"])), one.get("status") or {}
-            if not status or status == known:
+        for autoscaler in self._store.list(KIND, namespace):
+            status, current = reported.get(object_id(namespace, autoscaler["metadata"]["name"])), autoscaler.get("status") or {}
+            if not status or status == current:
                 continue
-            if any("status" in error.absolute_path for error in schema_errors({**one, "status": status}, KIND)):
+            if any("status" in error.absolute_path for error in schema_errors({**autoscaler, "status": status}, KIND)):
                 log.warning("%s reports an invalid status for an autoscaler in %s", peer_id_text(peer)[-8:], namespace)
                 continue
-            theirs, ours = status.get("lastScaleTime", ""), known.get("lastScaleTime", "")
+            theirs, ours = status.get("lastScaleTime", ""), current.get("lastScaleTime", "")
             if theirs > ours or (theirs == ours and self._acting(namespace) == peer):
-                self.show(one, status)
+                self.show(autoscaler, status)
 
     async def serve(self, sender: PeerId, payload: bytes) -> bytes:
         """Answers :data:`AUTOSCALERS`. Raises Forbidden, WireInvalid."""
         wanted = decode(payload, AutoscalersQuestion).namespace
         self._access.check(AUTOSCALERS, sender, wanted)
-        found = []
-        for one in self._store.list(KIND):
-            of = object_id(one["metadata"]["namespace"], one["metadata"]["name"])
+        statuses = []
+        for autoscaler in self._store.list(KIND):
+            autoscaler_id = object_id(autoscaler["metadata"]["namespace"], autoscaler["metadata"]["name"])
             if (
-                namespace_of(of) == wanted
-                and len(status := msgspec.json.encode(one.get("status") or {})) <= AUTOSCALER_STATUS_MAX_BYTES
+                namespace_of(autoscaler_id) == wanted
+                and len(status := msgspec.json.encode(autoscaler.get("status") or {})) <= AUTOSCALER_STATUS_MAX_BYTES
             ):
-                found.append(AutoscalerStatus(object_id=of, status=status))
-        return encode(AutoscalersAnswer(autoscalers=tuple(found[:AUTOSCALERS_MAX])))
+                statuses.append(AutoscalerStatus(object_id=autoscaler_id, status=status))
+        return encode(AutoscalersAnswer(autoscalers=tuple(statuses[:AUTOSCALERS_MAX])))

@@ -42,7 +42,7 @@ class SitesCapability(Capability):
             peer=peer,
             name=settings.name,
             ports=settings.site_ports,
-            addresses=partial(node.traffic.reachability.published, peer),
+            addresses=partial(node.traffic.reachability.published_hosts, peer),
             certificate=partial(pem_in, settings.site_certificate),
         )
         self._directory = SiteDirectory(
@@ -84,5 +84,5 @@ class SitesCapability(Capability):
     def _check_proxy(self) -> ConditionVerdict:
         if self._carrier is None or not self._carrier.sites:
             return ConditionVerdict(True, "NoSites", "this node serves no Ingress")
-        told = self._carrier.proxy_status
-        return ConditionVerdict(not told.reason, told.reason or "Listening", told.message)
+        status = self._carrier.proxy_status
+        return ConditionVerdict(not status.reason, status.reason or "Listening", status.message)

@@ -27,19 +27,19 @@ log = logging.getLogger(__name__)
 PERIOD_S = 10.0
 
 SETTLED_S = 20.0
-"""Until all home nodes answer for a new name: they look every few seconds."""
+"""How long to wait before an order, so that all home nodes answer for a new name. They check every few seconds."""
 
 AGAIN_S, AGAIN_MAX_S = 900.0, 6 * 3600.0
-"""After a refusal, and twice as long after each further one. Let's Encrypt takes five failures of a name in an hour."""
+"""The pause after a refusal, which doubles each time. Let's Encrypt allows five failures of a name in an hour."""
 
 ACCOUNT_KEY = "account.json"
 
 
 class SiteCertificates:
-    """Orders certificates that are due. ``acts`` tells whether this node asks for a namespace; ``sites`` are those that are
-    served here.
+    """Orders the certificates that are due. :meth:`sync` is level-triggered.
 
-    ``directory`` is the address of the issuer's; empty for none. :meth:`sync` is level-triggered.
+    ``acts`` says whether this node orders for a namespace, and ``sites`` returns the sites that are served here. ``directory`` is
+    the address of the issuer's ACME directory; empty for none.
     """
 
     def __init__(
@@ -65,50 +65,54 @@ class SiteCertificates:
         self._since_s: dict[tuple[str, ...], float] = {}
         """When each set of names could be proven first."""
         self._failed: dict[tuple[str, ...], tuple[float, float]] = {}
-        """When it may be tried again, and how long that was."""
+        """For each refused set of names: the time of the next try, and the length of the pause."""
         self.problems: dict[Key, Problem] = {}
-        """Of Ingresses that do not get theirs."""
+        """Why each Ingress does not get its certificate."""
 
     @property
     def thumbprints(self) -> Mapping[str, str]:
         """Returns the thumbprints by which names are proven, by namespace."""
-        found = (one for one in self._store.list("Secret") if one["metadata"]["name"] == ACCOUNT)
-        texts = {str(one["metadata"]["namespace"]): text_of(one, THUMBPRINT) for one in found}
+        accounts = (secret for secret in self._store.list("Secret") if secret["metadata"]["name"] == ACCOUNT)
+        texts = {str(secret["metadata"]["namespace"]): text_of(secret, THUMBPRINT) for secret in accounts}
         return {namespace: text for namespace, text in texts.items() if re.fullmatch(r"[-_A-Za-z0-9]+", text)}
 
     async def sync(self) -> None:
-        """Looks once at all certificates that are wanted, one after the other."""
-        issued = (one for one in self._store.list("Ingress") if (one.get("spec") or {}).get("issuer"))
-        wanted = [with_rules(one) for one in issued if is_sound(one)]
+        """Orders the certificates that are due, one after the other."""
+        with_issuer = (ingress for ingress in self._store.list("Ingress") if (ingress.get("spec") or {}).get("issuer"))
+        wanted = [with_rules(ingress) for ingress in with_issuer if is_sound(ingress)]
         self.problems = {key: why for key, why in self.problems.items() if key in map(key_of, wanted)}
         for ingress in wanted:
             if self._acts(key_of(ingress)[0]):
                 for entry in ingress["spec"].get("tls") or ():
-                    await self._look(ingress, entry["secretName"], tuple(sorted(entry.get("hosts") or hosts(ingress["spec"]))))
+                    await self._renew_if_due(
+                        ingress, entry["secretName"], tuple(sorted(entry.get("hosts") or hosts(ingress["spec"])))
+                    )
 
-    async def _look(self, ingress: Obj, name: str, names: tuple[str, ...]) -> None:
+    async def _renew_if_due(self, ingress: Obj, name: str, names: tuple[str, ...]) -> None:
         (namespace, _), now_s = key_of(ingress), self._clock.now_s()
         secret = self._store.find("Secret", namespace, name)
         if not is_due(text_of(secret, CERTIFICATE), names, now_s):
             self.problems.pop(key_of(ingress), None)
             return
         if not self._directory:
-            said = "it needs a certificate, and this node's operator has set no issuer (VEIL_ACME_DIRECTORY)"
-            self.problems[key_of(ingress)] = Problem("NoIssuer", said)
+            message = "it needs a certificate, and this node's operator has set no issuer (VEIL_ACME_DIRECTORY)"
+            self.problems[key_of(ingress)] = Problem("NoIssuer", message)
             return
         try:
             if namespace not in self.thumbprints:
-                made = await self._issue(Order())
-                await self._write(namespace, ACCOUNT, "Opaque", {ACCOUNT_KEY: made.account, THUMBPRINT: made.thumbprint})
+                account = await self._issue(Order())
+                await self._write(namespace, ACCOUNT, "Opaque", {ACCOUNT_KEY: account.account, THUMBPRINT: account.thumbprint})
             elif self._is_settled(namespace, names) and now_s >= self._failed.get(names, (0.0, 0.0))[0]:
-                await self._get(namespace, name, names)
+                await self._order_certificate(namespace, name, names)
                 self.problems.pop(key_of(ingress), None)
         except VeilError as error:
             pause_s = min(2 * self._failed.get(names, (0.0, AGAIN_S / 2))[1], AGAIN_MAX_S)
             self._failed[names] = now_s + pause_s, pause_s
             log.warning("no certificate for %s: %s", ", ".join(names), error.message)
-            said = f"no certificate for {', '.join(names)}: {error.message}; the node tries again in {pause_s / 60:.0f} minutes"
-            self.problems[key_of(ingress)] = Problem("IssuerRefused", said)
+            message = (
+                f"no certificate for {', '.join(names)}: {error.message}; the node tries again in {pause_s / 60:.0f} minutes"
+            )
+            self.problems[key_of(ingress)] = Problem("IssuerRefused", message)
 
     def _is_settled(self, namespace: str, names: tuple[str, ...]) -> bool:
         proven = {site.host for site in self._sites() if site.namespace == namespace and site.thumbprint}
@@ -117,7 +121,7 @@ class SiteCertificates:
             return False
         return self._clock.monotonic_s() - self._since_s.setdefault(names, self._clock.monotonic_s()) >= SETTLED_S
 
-    async def _get(self, namespace: str, name: str, names: tuple[str, ...]) -> None:
+    async def _order_certificate(self, namespace: str, name: str, names: tuple[str, ...]) -> None:
         account = text_of(self._store.find("Secret", namespace, ACCOUNT), ACCOUNT_KEY)
         order = Order(account=account, names=names, directory=self._directory, authorities=self._authorities)
         issued = await self._issue(order)
@@ -128,15 +132,15 @@ class SiteCertificates:
     async def _write(self, namespace: str, name: str, kind: str, texts: Mapping[str, str]) -> None:
         live = self._store.find("Secret", namespace, name)
         data = {key: base64.b64encode(text.encode()).decode() for key, text in texts.items()}
-        made: Obj = {"apiVersion": API_VERSION, "kind": "Secret", "metadata": {"name": name, "namespace": namespace}}
-        wanted = {**(live or made), "spec": {"type": kind, "data": data}}
+        new_secret: Obj = {"apiVersion": API_VERSION, "kind": "Secret", "metadata": {"name": name, "namespace": namespace}}
+        wanted = {**(live or new_secret), "spec": {"type": kind, "data": data}}
         self._store.put(await self._apply(Admitted.of(wanted), live))
 
 
 def is_due(pem: str, names: Sequence[str], now_s: float) -> bool:
     """True if a certificate has to be got: there is none, it lacks a name, or a third of its time is left. Pure."""
     try:
-        span, known = span_of(pem), names_in(pem)
+        span, certified = span_of(pem), names_in(pem)
     except ValueError:
         return True
-    return not known >= {*names} or now_s > span.end_s - (span.end_s - span.begin_s) / 3
+    return not certified >= {*names} or now_s > span.end_s - (span.end_s - span.begin_s) / 3

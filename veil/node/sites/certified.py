@@ -28,7 +28,7 @@ def pem_of(secret: Obj) -> str:
     if missing := [name for name in (CERTIFICATE, KEY) if not text_of(secret, name)]:
         raise InvalidInput(f"it has no {' and no '.join(missing)}")
     pem = "\n".join(text_of(secret, name).strip() for name in (CERTIFICATE, KEY)) + "\n"
-    if why := _refused(pem):
+    if why := _load_error(pem):
         raise InvalidInput(why)
     return pem
 
@@ -41,7 +41,7 @@ def pem_in(files: Sequence[Path]) -> str:
         pem = "\n".join(path.read_text().strip() for path in files) + "\n"
     except (OSError, UnicodeDecodeError) as error:
         raise InvalidInput(f"its home node's certificate cannot be read: {error}") from error
-    if why := _refused(pem):
+    if why := _load_error(pem):
         raise InvalidInput(f"VEIL_SITE_CERTIFICATE of its home node: {why}")
     return pem
 
@@ -55,8 +55,8 @@ def text_of(secret: Obj | None, name: str) -> str:
 
 
 @functools.lru_cache(maxsize=1024)
-def _refused(pem: str) -> str:
-    """One that haproxy cannot load would keep all sites from changing, so OpenSSL is asked here. Empty for a good one."""
+def _load_error(pem: str) -> str:
+    """Returns why OpenSSL cannot load the certificate, or nothing. In haproxy, a bad one would keep all sites from changing."""
     file = os.memfd_create("certificate")
     try:
         os.write(file, pem.encode())
@@ -72,17 +72,17 @@ def span_of(pem: str) -> Span:
     """Returns when the first certificate in ``pem`` is valid. Raises ValueError."""
     from cryptography import x509  # only nodes with web sites need it
 
-    found = x509.load_pem_x509_certificate(pem.encode())
-    return Span(found.not_valid_before_utc.timestamp(), found.not_valid_after_utc.timestamp())
+    certificate = x509.load_pem_x509_certificate(pem.encode())
+    return Span(certificate.not_valid_before_utc.timestamp(), certificate.not_valid_after_utc.timestamp())
 
 
 def names_in(pem: str) -> set[str]:
     """Returns the host names that the first certificate is for. Raises ValueError."""
     from cryptography import x509
 
-    found = x509.load_pem_x509_certificate(pem.encode())
+    certificate = x509.load_pem_x509_certificate(pem.encode())
     try:
-        names = found.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+        names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except x509.ExtensionNotFound:
         return set()
     return {name.lower() for name in names.get_values_for_type(x509.DNSName)}

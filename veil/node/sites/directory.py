@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from veil.manifest.values.conditions import conditions_of, find_condition, new_condition
 from veil.manifest.withheld import withheld_from
 from veil.node.sites.certificates import SiteCertificates
-from veil.node.sites.planning import Problem, key_of, planned
+from veil.node.sites.planning import Problem, key_of, plan_sites
 from veil.services.proxy import ProxyStatus, mark
 from veil.services.supervisor import CarrierSupervisor
 from veil.store.objects import ObjectStore
@@ -38,7 +38,7 @@ class SiteHost:
     addresses: Callable[[], Sequence[str]]
     """Returns the addresses at which clients reach the node."""
     certificate: Callable[[], str]
-    """Returns the operator's own certificate: ``own`` of :func:`veil.node.sites.planning.planned`."""
+    """Returns the operator's own certificate: ``own`` of :func:`veil.node.sites.planning.plan_sites`."""
 
 
 class SiteDirectory:
@@ -70,21 +70,21 @@ class SiteDirectory:
         self._note = note
 
     async def sync(self) -> None:
-        """Serves what the Ingresses of here say by now."""
-        entered = [(one, self._entrances(key_of(one)[0])) for one in self._store.list("Ingress") if not withheld_from(one)]
-        for ingress, nodes in entered:
+        """Gives the carrier the sites of this node's Ingresses, and updates their statuses."""
+        with_entrances = [(obj, self._entrances(key_of(obj)[0])) for obj in self._store.list("Ingress") if not withheld_from(obj)]
+        for ingress, nodes in with_entrances:
             if not nodes:
-                self._show(ingress, [NO_ENTRANCE], ())
+                self._write_status(ingress, [NO_ENTRANCE], ())
             elif self._host.peer not in nodes and ingress.get("status"):
                 self._store.put({**ingress, "status": {}})  # what was so when this node served it
-        mine = [ingress for ingress, nodes in entered if self._host.peer in nodes]
+        served_here = [ingress for ingress, nodes in with_entrances if self._host.peer in nodes]
         if self._carrier is None:
-            for ingress in mine:
-                self._show(ingress, [NO_NETWORKS], ())
+            for ingress in served_here:
+                self._write_status(ingress, [NO_NETWORKS], ())
             return
         held = {site.host: site.namespace for site in self._carrier.sites}
-        plan = planned(
-            mine,
+        plan = plan_sites(
+            served_here,
             self._store.find,
             held=held,
             thumbprints=self._certificates.thumbprints,
@@ -95,22 +95,22 @@ class SiteDirectory:
             self._opened = None
             await asyncio.to_thread(self._carrier.open, plan.sites, plan.certificates, self._host.ports)
             self._opened = (plan.sites, plan.certificates)
-        told = self._carrier.proxy_status
-        is_served = told.serves == mark(plan.sites, plan.certificates)
-        for ingress in mine:
-            found = [*plan.problems[key_of(ingress)], *_of_machine(told)]
-            if not found and not is_served:
+        proxy = self._carrier.proxy_status
+        is_served = proxy.serves == mark(plan.sites, plan.certificates)
+        for ingress in served_here:
+            problems = [*plan.problems[key_of(ingress)], *_proxy_problems(proxy)]
+            if not problems and not is_served:
                 if ingress.get("status"):
                     continue  # it stays as it is until the new rules are in force
-                found = [STARTING]
+                problems = [STARTING]
             refused = self._certificates.problems.get(key_of(ingress))
-            self._show(ingress, [refused, *found] if refused else found, told.ports)
+            self._write_status(ingress, [refused, *problems] if refused else problems, proxy.ports)
 
-    def _show(self, ingress: Obj, problems: Sequence[Problem], ports: Sequence[int]) -> None:
+    def _write_status(self, ingress: Obj, problems: Sequence[Problem], ports: Sequence[int]) -> None:
         before = ingress.get("status") or {}
-        known = find_condition(ingress, CONDITION)
+        previous = find_condition(ingress, CONDITION)
         reason = problems[0].reason if problems else "Served"
-        message = "; ".join(dict.fromkeys(one.message for one in problems))
+        message = "; ".join(dict.fromkeys(problem.message for problem in problems))
         now = rfc3339(self._clock.now_s())
         hosts = [{"ip" if host[-1:].isdigit() or ":" in host else "hostname": host} for host in self._host.addresses()]
         status = {
@@ -120,13 +120,13 @@ class SiteDirectory:
         if status == before:
             return
         self._store.put({**ingress, "status": status})
-        if (known.get("reason"), known.get("message")) != (reason, message):
+        if (previous.get("reason"), previous.get("message")) != (reason, message):
             self._note(
                 ingress, reason, message or "clients reach it", self._host.name, usual=not problems or problems[0] == STARTING
             )
 
 
-def _of_machine(told: ProxyStatus) -> list[Problem]:
-    if told.reason:
-        return [Problem(told.reason, told.message)]
-    return [] if told.ports else [STARTING]
+def _proxy_problems(proxy: ProxyStatus) -> list[Problem]:
+    if proxy.reason:
+        return [Problem(proxy.reason, proxy.message)]
+    return [] if proxy.ports else [STARTING]

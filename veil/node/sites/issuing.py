@@ -51,12 +51,12 @@ async def issue(order: Order) -> Issued:
         env=environment(*OUTSIDE) | ({"REQUESTS_CA_BUNDLE": order.authorities} if order.authorities else {}),
     )
     try:
-        said, _ = await subprocesses.finish(process, msgspec.json.encode(order), deadline_s=DEADLINE_S)
+        output, _ = await subprocesses.finish(process, msgspec.json.encode(order), deadline_s=DEADLINE_S)
     except TimeoutError as error:
         raise Refused(f"{order.directory} did not complete the order in time") from error
     if process.returncode:
         raise Refused(f"the process that requests certificates ended with {process.returncode}", hint="see the node's log")
-    issued = msgspec.json.decode(said, type=Issued)
+    issued = msgspec.json.decode(output, type=Issued)
     if issued.refused:
         raise Refused(issued.refused)
     return issued
@@ -70,8 +70,8 @@ def _new_account() -> Issued:
     return Issued(account=key.json_dumps(), thumbprint=base64.urlsafe_b64encode(key.thumbprint()).decode().rstrip("="))
 
 
-def _certificate(order: Order) -> Issued:
-    """Raises what the library does."""
+def _request_certificate(order: Order) -> Issued:
+    """Orders a certificate from the server. Raises the errors of the acme library."""
     from acme import challenges, client, crypto_util, errors, messages
     from cryptography.hazmat.primitives.asymmetric import ec
     from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
@@ -83,29 +83,36 @@ def _certificate(order: Order) -> Issued:
     server = client.ClientV2(client.ClientV2.get_directory(order.directory, net), net)
     try:
         server.new_account(messages.NewRegistration.from_data(terms_of_service_agreed=True))
-    except errors.ConflictError as known:
-        net.account = messages.RegistrationResource(uri=known.location, body=messages.Registration())
+    except errors.ConflictError as conflict:
+        net.account = messages.RegistrationResource(uri=conflict.location, body=messages.Registration())
     key = ec.generate_private_key(ec.SECP256R1()).private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
-    made = server.new_order(crypto_util.make_csr(key, list(order.names)))
-    for authorization in made.authorizations:
+    acme_order = server.new_order(crypto_util.make_csr(key, list(order.names)))
+    for authorization in acme_order.authorizations:
         if authorization.body.status != messages.STATUS_VALID:
-            asked = next(one for one in authorization.body.challenges if isinstance(one.chall, challenges.HTTP01))
-            server.answer_challenge(asked, asked.response(account))
-    return Issued(chain=server.poll_and_finalize(made).fullchain_pem, key=key.decode())
+            http_challenge = next(
+                challenge for challenge in authorization.body.challenges if isinstance(challenge.chall, challenges.HTTP01)
+            )
+            server.answer_challenge(http_challenge, http_challenge.response(account))
+    return Issued(chain=server.poll_and_finalize(acme_order).fullchain_pem, key=key.decode())
 
 
-def _why(error: Exception) -> str:
-    """What the server found out about a name is said apart from the error itself."""
-    failed = [one for authorization in getattr(error, "failed_authzrs", ()) for one in authorization.body.challenges if one.error]
-    return "; ".join(str(one.error) for one in failed) or f"{type(error).__name__}: {error}"
+def _describe_error(error: Exception) -> str:
+    """Returns the server's reasons for the failed challenges, or else the error's own text."""
+    failed = [
+        challenge
+        for authorization in getattr(error, "failed_authzrs", ())
+        for challenge in authorization.body.challenges
+        if challenge.error
+    ]
+    return "; ".join(str(challenge.error) for challenge in failed) or f"{type(error).__name__}: {error}"
 
 
 def main() -> None:
     order = msgspec.json.decode(sys.stdin.buffer.read(), type=Order)
     try:
-        issued = _certificate(order) if order.names else _new_account()
+        issued = _request_certificate(order) if order.names else _new_account()
     except Exception as error:  # noqa: BLE001 - of a server and two libraries: said to the parent
-        issued = Issued(refused=_why(error)[:1000])
+        issued = Issued(refused=_describe_error(error)[:1000])
     sys.stdout.buffer.write(msgspec.json.encode(issued))
 
 

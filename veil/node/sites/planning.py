@@ -45,7 +45,7 @@ class SitePlan(NamedTuple):
     problems: Mapping[Key, Sequence[Problem]]
 
 
-def planned(
+def plan_sites(
     ingresses: Iterable[Obj],
     find: Find,
     *,
@@ -54,26 +54,28 @@ def planned(
     own: Callable[[], str],
     now_s: float,
 ) -> SitePlan:
-    """Returns what to serve for ``ingresses``. ``held``: the namespaces of the hosts that are served now; ``thumbprints``: of
-    their accounts, by namespace.
+    """Returns what to serve for ``ingresses``.
 
-    ``own`` gives the node's own certificate, or raises InvalidInput.
+    ``held`` has the namespace of each host that is served now, and ``thumbprints`` the thumbprint of each namespace's ACME
+    account. ``own`` returns the node's own certificate, or raises InvalidInput.
     """
-    listed = sorted(ingresses, key=lambda one: (str(one["metadata"].get("creationTimestamp", "")), *key_of(one)))
-    ordered = [http_routes.with_rules(one) for one in listed if is_sound(one)]
+    listed = sorted(ingresses, key=lambda ingress: (str(ingress["metadata"].get("creationTimestamp", "")), *key_of(ingress)))
+    ordered = [http_routes.with_rules(ingress) for ingress in listed if is_sound(ingress)]
     holders = _holders(ordered, held)
-    problems: dict[Key, list[Problem]] = {key_of(one): [MALFORMED] for one in listed} | {key_of(one): [] for one in ordered}
-    ways: dict[str, dict[tuple[str, bool], list[SiteRoute]]] = {}
+    problems: dict[Key, list[Problem]] = {key_of(ingress): [MALFORMED] for ingress in listed} | {
+        key_of(ingress): [] for ingress in ordered
+    }
+    routes: dict[str, dict[tuple[str, bool], list[SiteRoute]]] = {}
     certified: dict[str, dict[str, None]] = {}
     redirected, proven = set[str](), set[str]()
-    for one in ordered:
-        (namespace, _), spec, found = key_of(one), one["spec"], problems[key_of(one)]
-        taken = [host for host in claims(spec) if holders[host] != namespace]
-        found += [Problem("HostTaken", f"namespace {holders[host]} has {host or 'all other hosts'}") for host in taken]
-        for host in claims(spec):
+    for ingress in ordered:
+        (namespace, _), spec, own_problems = key_of(ingress), ingress["spec"], problems[key_of(ingress)]
+        taken = [host for host in claimed_hosts(spec) if holders[host] != namespace]
+        own_problems += [Problem("HostTaken", f"namespace {holders[host]} has {host or 'all other hosts'}") for host in taken]
+        for host in claimed_hosts(spec):
             if host in taken:
                 continue
-            found += _add_ways(ways.setdefault(host, {}), _ways(spec, host, namespace, find), host)
+            own_problems += _add_routes(routes.setdefault(host, {}), _routes_of(spec, host, namespace, find), host)
         for entry in spec.get("tls") or ():
             named = [host for host in entry.get("hosts") or hosts(spec) if host not in taken]
             proven |= {*named} if "issuer" in spec else set()
@@ -81,21 +83,21 @@ def planned(
                 pem = _certificate(entry["secretName"], namespace, find, spec) if "secretName" in entry else own()
                 _check_names(pem, named)
             except InvalidInput as error:
-                found.append(Problem("CertificateMissing", error.message))
+                own_problems.append(Problem("CertificateMissing", error.message))
                 continue
             if ended := end_of(pem, now_s):
-                found.append(Problem("CertificateExpired", f"the certificate for {', '.join(named)} expired on {ended}"))
+                own_problems.append(Problem("CertificateExpired", f"the certificate for {', '.join(named)} expired on {ended}"))
             certified.setdefault(pem, {}).update(dict.fromkeys(named))
-            redirected |= {host for host in claims(spec) if spec.get("redirect", True) and _covers(named, host)}
+            redirected |= {host for host in claimed_hosts(spec) if spec.get("redirect", True) and _covers(named, host)}
     sites = [
         Site(
             host=host,
             namespace=holders[host],
-            ways=tuple(way for shares in below.values() for way in shares),
+            ways=tuple(route for shares in by_path.values() for route in shares),
             redirect=host in redirected,
             thumbprint=thumbprints.get(holders[host], "") if host in proven else "",
         )
-        for host, below in ways.items()
+        for host, by_path in routes.items()
     ]
     certificates = [Certificate(tuple(named), pem) for pem, named in certified.items() if named]
     return SitePlan(tuple(sites), tuple(certificates), problems)
@@ -105,10 +107,10 @@ def key_of(ingress: Obj) -> Key:
     return str(ingress["metadata"]["namespace"]), str(ingress["metadata"]["name"])
 
 
-def claims(spec: Obj) -> list[str]:
+def claimed_hosts(spec: Obj) -> list[str]:
     """Returns the hosts that an Ingress wants for its namespace, those of its certificates too.
 
-    Empty for all that nobody else has.
+    The empty name stands for all hosts that no other Ingress has.
     """
     named = [str(rule.get("host", "")) for rule in spec.get("rules") or ()] or [""]
     certified = [host for entry in spec.get("tls") or () for host in entry.get("hosts") or ()]
@@ -123,21 +125,21 @@ def is_sound(ingress: Obj) -> bool:
 
 
 def _holders(ordered: Sequence[Obj], held: Mapping[str, str]) -> dict[str, str]:
-    claimed = [(host, key_of(one)[0]) for one in ordered for host in claims(one["spec"])]
-    found = {host: namespace for host, namespace in claimed if held.get(host) == namespace}
+    claimed = [(host, key_of(ingress)[0]) for ingress in ordered for host in claimed_hosts(ingress["spec"])]
+    holders = {host: namespace for host, namespace in claimed if held.get(host) == namespace}
     for host, namespace in claimed:
-        found.setdefault(host, namespace)
-    return found
+        holders.setdefault(host, namespace)
+    return holders
 
 
-def _ways(spec: Obj, host: str, namespace: str, find: Find) -> Iterator[list[SiteRoute]]:
+def _routes_of(spec: Obj, host: str, namespace: str, find: Find) -> Iterator[list[SiteRoute]]:
     """Yields the routes that share each path of one host. What no path is for goes to the default backend."""
     rules = [rule for rule in spec.get("rules") or () if rule.get("host", "") == host]
-    found = [path for rule in rules for path in (rule.get("http") or {}).get("paths") or ()]
-    is_whole = any(path.get("path", "/") == "/" and path.get("pathType") != "Exact" for path in found)
+    paths = [path for rule in rules for path in (rule.get("http") or {}).get("paths") or ()]
+    is_whole = any(path.get("path", "/") == "/" and path.get("pathType") != "Exact" for path in paths)
     if "defaultBackend" in spec and not is_whole and (rules or not spec.get("rules")):
-        found.append({"backend": spec["defaultBackend"]})
-    for path in found:
+        paths.append({"backend": spec["defaultBackend"]})
+    for path in paths:
         backends = path.get("backends") or [path["backend"]]
         yield [
             SiteRoute(
@@ -152,18 +154,18 @@ def _ways(spec: Obj, host: str, namespace: str, find: Find) -> Iterator[list[Sit
         ]
 
 
-def _add_ways(known: dict[tuple[str, bool], list[SiteRoute]], wanted: Iterable[list[SiteRoute]], host: str) -> list[Problem]:
-    """Adds the paths that are free to ``known``, and returns the problems."""
+def _add_routes(routes: dict[tuple[str, bool], list[SiteRoute]], wanted: Iterable[list[SiteRoute]], host: str) -> list[Problem]:
+    """Adds the paths that are free to ``routes``, and returns the problems."""
     problems = []
     for shares in wanted:
         first = shares[0]
-        served = known.setdefault((first.path, first.exact), shares)
-        if [structs.replace(way, by_suffix=first.by_suffix) for way in served] != shares:
+        served = routes.setdefault((first.path, first.exact), shares)
+        if [structs.replace(route, by_suffix=first.by_suffix) for route in served] != shares:
             problems.append(Problem("PathTaken", f"another Ingress has {host}{first.path}"))
             continue
         if first.by_suffix:  # an Ingress that says the same does not narrow the route
-            known[first.path, first.exact] = shares
-        missing = [way.service.partition("/")[2] for way in shares if not way.port]
+            routes[first.path, first.exact] = shares
+        missing = [route.service.partition("/")[2] for route in shares if not route.port]
         problems += [Problem("BackendMissing", f"{name} does not exist, or has no such port") for name in missing]
     return problems
 
@@ -176,21 +178,21 @@ def _backend_port(service: Obj, namespace: str, find: Find) -> int:
 
 
 def _port(wanted: Obj, service: Obj | None, workload: Obj | None) -> int:
-    """Its number; 0 where there is none. A workload has a name without a Service, and is reached at its containers' ports."""
+    """Returns the port's number, or 0 if there is none. A workload without a Service is reached at its containers' ports."""
     spec = (service or {}).get("spec") or {}
-    known = {int(port["port"]): port.get("name") for port in spec.get("ports") or ()}
+    ports = {int(port["port"]): port.get("name") for port in spec.get("ports") or ()}
     if service is None:
         template = ((workload or {}).get("spec") or {}).get("template") or {}
         listed = [port for container in template.get("containers") or () for port in container.get("ports") or ()]
-        known = {int(port["containerPort"]): port.get("name") for port in listed}
-    is_open = (service is None and workload is not None and not known) or spec.get("clusterIP") == "None"
+        ports = {int(port["containerPort"]): port.get("name") for port in listed}
+    is_open = (service is None and workload is not None and not ports) or spec.get("clusterIP") == "None"
     if "number" in wanted:
-        return int(wanted["number"]) if wanted["number"] in known or is_open else 0
-    return next((port for port, name in known.items() if name == wanted["name"]), 0)
+        return int(wanted["number"]) if wanted["number"] in ports or is_open else 0
+    return next((port for port, name in ports.items() if name == wanted["name"]), 0)
 
 
 def _certificate(name: str, namespace: str, find: Find, spec: Obj) -> str:
-    """That of a Secret. Raises InvalidInput."""
+    """Returns the certificate and key in the Secret ``name``. Raises InvalidInput."""
     if (secret := find("Secret", namespace, name)) is None:
         raise InvalidInput(
             f"the certificate has been requested (Secret {name})" if "issuer" in spec else f"there is no Secret {name}"
@@ -203,11 +205,11 @@ def _certificate(name: str, namespace: str, find: Find, spec: Obj) -> str:
 
 def _check_names(pem: str, hosts: Iterable[str]) -> None:
     """Raises InvalidInput where a browser would say that the site is another one. Certificates without names are left to it."""
-    known = names_in(pem)
-    if known and (others := [host for host in hosts if not _covers(known, host)]):
-        raise InvalidInput(f"the certificate is for {', '.join(sorted(known))}, not for {', '.join(others)}")
+    certified = names_in(pem)
+    if certified and (others := [host for host in hosts if not _covers(certified, host)]):
+        raise InvalidInput(f"the certificate is for {', '.join(sorted(certified))}, not for {', '.join(others)}")
 
 
 def _covers(certified: Iterable[str], host: str) -> bool:
-    """Whether a certificate for these names is one for ``host``, too."""
+    """True if a certificate for these names is valid for ``host``."""
     return bool({host, f"*.{host.partition('.')[2]}"} & {*certified})

@@ -20,7 +20,7 @@ from veil.wire.compatibility import TASK_POOLS
 from veil.wire.objects import KINDS, namespace_id, object_id
 from veil.wire.peers.tasks import TASK_NEWS, TASKS
 
-LOOK_S = 2.0
+SYNC_S = 2.0
 TEND_S = 5.0
 DEADLINE_S = 10.0
 
@@ -53,8 +53,8 @@ class TasksCapability(Capability):
 
     def loops(self) -> list[Periodic]:
         return [
-            Periodic(_SCHEDULING, self._tasks.sync, LOOK_S, needs_chain=True),
-            Periodic("sizes of task pools", self._sizing.sync, LOOK_S, needs_chain=True),
+            Periodic(_SCHEDULING, self._tasks.sync, SYNC_S, needs_chain=True),
+            Periodic("sizes of task pools", self._sizing.sync, SYNC_S, needs_chain=True),
             Periodic("finished tasks", self._tend, TEND_S, needs_chain=True),
         ]
 

@@ -6,7 +6,7 @@ from veil.manifest.kubernetes.once import is_once
 from veil.manifest.kubernetes.pods import is_bare
 from veil.manifest.kubernetes.task_pools import POOL
 from veil.node.tasks.records import TaskRecords, task_of
-from veil.node.tasks.runs import failed, new_run, ticket_of
+from veil.node.tasks.runs import as_failed, new_run, ticket_of
 from veil.objects.metadata.finalizers import client_finalizers, finalizers_of
 from veil.objects.metadata.notes import with_pod_notes
 from veil.placement import reasons
@@ -32,11 +32,13 @@ class TaskLifecycle:
     def step(self) -> None:
         """Gives each task that is due its next Instances and its status."""
         while self.due:
-            steps = {name: self._next(name) for name in self.due}
+            steps = {name: self._next_step(name) for name in self.due}
             self._records.write(
-                [one for put, _ in steps.values() for one in put], [one for _, old in steps.values() for one in old]
+                [obj for put, _ in steps.values() for obj in put], [obj for _, removed in steps.values() for obj in removed]
             )
-            self.due = {name: None for name, (put, old) in steps.items() if old or any(one["kind"] == "Instance" for one in put)}
+            self.due = {
+                name: None for name, (put, removed) in steps.items() if removed or any(obj["kind"] == "Instance" for obj in put)
+            }
 
     def expire(self) -> None:
         """Makes the tasks due whose time to live is over."""
@@ -50,44 +52,48 @@ class TaskLifecycle:
     def _after_loss(self, run: Obj, reason: str, message: str) -> tuple[list[Obj], list[Obj]]:
         task, now_s = self._records.find(task_of(run)), self._clock.now_s()
         template = task["spec"]["template"] if task is not None else {}
-        said = Says.COUNT if reason == reasons.DELETED else on_disruption(rules_of(template))
-        tries = run["status"][POOL]["tries"] + run["status"]["restarts"] + (said is Says.COUNT)
-        if task is not None and said is not Says.FAIL and tries <= template.get("backoffLimit", 0):
+        action = Says.COUNT if reason == reasons.DELETED else on_disruption(rules_of(template))
+        tries = run["status"][POOL]["tries"] + run["status"]["restarts"] + (action is Says.COUNT)
+        if task is not None and action is not Says.FAIL and tries <= template.get("backoffLimit", 0):
             return [new_run(task, run["spec"]["replica"], self._random, now_s, tries=tries)], [run]
-        return [failed(run, reason, message, now_s)], []
+        return [as_failed(run, reason, message, now_s)], []
 
-    def _next(self, name: Name) -> tuple[list[Obj], list[Obj]]:
+    def _next_step(self, name: Name) -> tuple[list[Obj], list[Obj]]:
         """Returns what to write of a task, and what to remove."""
         self._expiring.pop(name, None)
         if (task := self._records.find(name)) is None:
             return [], []
         runs, now_s, desired = self._records.instances(name), self._clock.now_s(), desired_of(task)
-        seen = list(map(observed_of, runs))
+        observations = list(map(observed_of, runs))
         is_deleted = is_once(task) and "deletionTimestamp" in task["metadata"]
-        if is_deleted and all(one.has_ended for one in seen) and not client_finalizers(finalizers_of(task)):
+        if is_deleted and all(observed.has_ended for observed in observations) and not client_finalizers(finalizers_of(task)):
             return [], [*runs, task]
-        for run, one in zip(runs, seen, strict=True):
-            if not one.has_ended and (DELETED in run["metadata"].get("annotations", ()) or (is_deleted and not ticket_of(run))):
+        for run, observed in zip(runs, observations, strict=True):
+            if not observed.has_ended and (
+                DELETED in run["metadata"].get("annotations", ()) or (is_deleted and not ticket_of(run))
+            ):
                 return self._after_loss(run, reasons.DELETED, "a client has deleted the pod")
-        if (step := plan(desired, seen)).create or step.remove:
-            new = [_of_pod(new_run(task, replica, self._random, now_s), task) for _, replica in step.create]
-            return new, [one for one in runs if one["metadata"]["name"] in step.remove]
-        put = [now for run in runs if (now := _of_pod(run, task)) != run]
+        if (step := plan(desired, observations)).create or step.remove:
+            new = [_with_pod_labels(new_run(task, replica, self._random, now_s), task) for _, replica in step.create]
+            return new, [run for run in runs if run["metadata"]["name"] in step.remove]
+        put = [relabelled for run in runs if (relabelled := _with_pod_labels(run, task)) != run]
         status = task["status"]
         if not desired.is_over and (reason := result(task, runs)):
             status = status | {RECORD: WorkOutcome(desired.generation, desired.replicas, reason, int(now_s)).shown()}
-            if unfinished := [run for run, one in zip(runs, seen, strict=True) if not one.has_ended]:
+            if unfinished := [run for run, observed in zip(runs, observations, strict=True) if not observed.has_ended]:
                 return [task | {"status": status}], unfinished
-        now = task | {"status": workload_status(task | {"status": status}, runs, rfc3339(now_s))}
-        record, ttl_s = ended(now), task["spec"].get("ttlSecondsAfterFinished")
+        updated = task | {"status": workload_status(task | {"status": status}, runs, rfc3339(now_s))}
+        record, ttl_s = ended(updated), task["spec"].get("ttlSecondsAfterFinished")
         if record is not None and ttl_s is not None and not client_finalizers(finalizers_of(task)):
-            if now == task and now_s >= record.at_s + ttl_s:  # watches have been told of its end
+            if updated == task and now_s >= record.at_s + ttl_s:  # watches have been told of its end
                 return [], [*runs, task]
             self._expiring[name] = record.at_s + ttl_s
-        return put + [now] * (now != task), []
+        if updated != task:
+            put.append(updated)
+        return put, []
 
 
-def _of_pod(run: Obj, task: Obj) -> Obj:
+def _with_pod_labels(run: Obj, task: Obj) -> Obj:
     """Gives the Instance of a single Pod its present labels and notes, so that watches of pods report their change."""
     if not is_bare(task["spec"]):
         return run

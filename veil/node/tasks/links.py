@@ -19,7 +19,7 @@ from veil.node.instances.location import leaf_of
 from veil.node.instances.once import patience_s
 from veil.node.tasks.lifecycle import TaskLifecycle
 from veil.node.tasks.records import TaskRecords, name_of, task_of
-from veil.node.tasks.runs import failed, order_of, reported, ticket_of, waiting
+from veil.node.tasks.runs import as_failed, as_waiting, order_of, ticket_of, with_report
 from veil.placement.reasons import DELETED, NODE_LOST
 from veil.rollout.instance import observed_of
 from veil.rollout.pod_identity import is_of_once
@@ -40,7 +40,7 @@ SILENT_MAX_S = 30.0
 """A run is lost when its host has been silent for so long, and its slot's lease is over too."""
 
 SHUNNED_S = 5.0
-"""How long a slot gets no runs after its host has denied it."""
+"""How long a slot gets no runs after its host has refused one, or has denied having the slot."""
 
 
 @dataclass(slots=True)
@@ -55,14 +55,14 @@ class _Link:
     drop: set[bytes] = field(default_factory=set)
     silent_since_s: float | None = None
 
-    def holder(self, ticket: bytes) -> dict[bytes, None] | None:
-        return next((one for one in (self.unsent, self.unsure, self.accepted) if ticket in one), None)
+    def stage_of(self, ticket: bytes) -> dict[bytes, None] | None:
+        return next((stage for stage in (self.unsent, self.unsure, self.accepted) if ticket in stage), None)
 
     def move(self, tickets: Iterable[bytes], to: dict[bytes, None]) -> None:
-        """Moves those that have not ended."""
+        """Moves the tickets of the runs that have not ended to another stage."""
         for ticket in tickets:
-            if (holder := self.holder(ticket)) is not None:
-                del holder[ticket]
+            if (stage := self.stage_of(ticket)) is not None:
+                del stage[ticket]
                 to[ticket] = None
 
 
@@ -110,12 +110,12 @@ class HostLinks:
             self.questions.add(peer)
         return b""
 
-    def note(self, run: Obj, *, is_there: bool, is_restored: bool) -> None:
+    def note(self, run: Obj, *, exists: bool, is_restored: bool) -> None:
         """Follows a run that was written or removed. The host of one that ``is_restored`` from the journal may have it."""
         if not (ticket := ticket_of(run)):
             return
         link = self._link(peer := parse_peer_id(run["status"]["peer"]))
-        if not is_there or run["status"]["reason"] in (NODE_LOST, DELETED):
+        if not exists or run["status"]["reason"] in (NODE_LOST, DELETED):
             link.move([ticket], {})
             if link.runs.pop(ticket, None) is not None:
                 link.drop.add(ticket)
@@ -140,11 +140,14 @@ class HostLinks:
         link = self._links[peer]
         orders = self._orders(peer, link) if link.turn else ()
         drop, expected = (tuple(islice(tickets, TICKETS_MAX - ORDERS_MAX)) for tickets in (link.drop, link.accepted))
-        runs = {one: self._store.find("Instance", *link.runs[one]) for one in (*expected, *(order.ticket for order in orders))}
-        stop = tuple((one, stop_s) for one, run in runs.items() if run and (stop_s := self._stop_s(run)) is not None)
+        runs = {
+            ticket: self._store.find("Instance", *link.runs[ticket])
+            for ticket in (*expected, *(order.ticket for order in orders))
+        }
+        stop = tuple((ticket, stop_s) for ticket, run in runs.items() if run and (stop_s := self._stop_s(run)) is not None)
         question = TasksQuestion(turn=link.turn, start=orders, drop=drop, expected=expected, stop=stop)
-        first = [one.ticket for one in orders if one.ticket in link.unsent]
-        link.move(first, link.unsure)
+        newly_sent = [order.ticket for order in orders if order.ticket in link.unsent]
+        link.move(newly_sent, link.unsure)
         try:
             answer = decode(await self._ask(peer, encode(question)), TasksAnswer)
         except VeilError as error:
@@ -152,7 +155,7 @@ class HostLinks:
             return self._after_silence(link)
         link.turn, link.silent_since_s = b"", None  # the turn confirms the reports, so it waits until the journal has them
         if answer.is_obeyed:
-            link.move(first, link.unsent)
+            link.move(newly_sent, link.unsent)
             link.drop.difference_update(drop)
             self._record(link, answer)
         link.turn = answer.turn
@@ -168,7 +171,7 @@ class HostLinks:
     def _orders(self, peer: PeerId, link: _Link) -> tuple[TaskOrder, ...]:
         orders = []
         for ticket in list(islice(chain(link.unsure, link.unsent), ORDERS_MAX)):
-            run = self._run(link, ticket)
+            run = self._get_run(link, ticket)
             if (task := self._records.find(task_of(run))) is None:
                 continue
             if (holder := self._holders.find(run)) is None or holder.peer != peer:
@@ -178,21 +181,28 @@ class HostLinks:
             try:
                 orders.append(order_of(holder, run, task, self._store))
             except LimitExceeded as error:
-                self._records.write([failed(run, INVALID_TEMPLATE, error.message, self._clock.now_s())])
+                self._records.write([as_failed(run, INVALID_TEMPLATE, error.message, self._clock.now_s())])
         return tuple(orders)
 
     def _record(self, link: _Link, answer: TasksAnswer) -> None:
-        now_s, reports = self._clock.now_s(), {one.ticket: one for one in answer.reports}
+        now_s, reports = self._clock.now_s(), {report.ticket: report for report in answer.reports}
         link.move((*answer.accepted, *reports), link.accepted)
         link.drop |= reports.keys() - link.runs.keys()
-        news = [reported(self._run(link, ticket), one, now_s) for ticket, one in reports.items() if ticket in link.accepted]
-        self._records.write([one for one in news if one["status"]["reason"] != SLOT_LOST])
-        for run in (one for one in news if one["status"]["reason"] == SLOT_LOST):
-            self._lifecycle.lose(run, SLOT_LOST, run["status"]["message"])
-        link.move([one for one in answer.refused if one in link.unsure], link.unsent)
-        for ticket in (one for one in (*answer.unknown, *answer.refused) if link.holder(one) is not None):
+        runs = [
+            with_report(self._get_run(link, ticket), report, now_s)
+            for ticket, report in reports.items()
+            if ticket in link.accepted
+        ]
+        self._records.write([run for run in runs if run["status"]["reason"] != SLOT_LOST])
+        for run in runs:
+            if run["status"]["reason"] == SLOT_LOST:
+                self._lifecycle.lose(run, SLOT_LOST, run["status"]["message"])
+        link.move([ticket for ticket in answer.refused if ticket in link.unsure], link.unsent)
+        for ticket in (*answer.unknown, *answer.refused):
+            if link.stage_of(ticket) is None:
+                continue
             self._shunned_s = {leaf: at_s for leaf, at_s in self._shunned_s.items() if at_s > self._clock.monotonic_s()}
-            self._shunned_s[leaf_of(self._run(link, ticket))] = self._clock.monotonic_s() + SHUNNED_S
+            self._shunned_s[leaf_of(self._get_run(link, ticket))] = self._clock.monotonic_s() + SHUNNED_S
             self._give_up(link, ticket, SLOT_LOST, "its node has lost its slot, and does not know how it ended")
 
     def _after_silence(self, link: _Link) -> float | None:
@@ -200,7 +210,7 @@ class HostLinks:
         link.turn, link.silent_since_s = b"", now_s if link.silent_since_s is None else link.silent_since_s
         is_long = now_s - link.silent_since_s >= SILENT_MAX_S
         for ticket in [*link.unsent, *(chain(link.unsure, link.accepted) if is_long else ())]:
-            run = self._run(link, ticket)
+            run = self._get_run(link, ticket)
             if ticket in link.unsent or (self._has_lost_slot(run) and self._is_fenced(run, now_s - link.silent_since_s)):
                 self._give_up(link, ticket, NODE_LOST, "its node has not reported for a whole lease, so its end is unknown")
         return AWAY_ASK_S if is_long and not (link.unsure or link.accepted) else ASK_S
@@ -210,17 +220,17 @@ class HostLinks:
         return leaf_of(slot or {}) != leaf_of(run)
 
     def _is_fenced(self, run: Obj, silent_s: float) -> bool:
-        """Only a Pod with ``once`` waits for that."""
+        """True if the run's host has been silent for the fencing time. Only a Pod with ``once`` has to wait for that."""
         task = self._records.find(task_of(run)) if is_of_once(run) else None
         return task is None or silent_s >= patience_s(task, self._lease_s)
 
     def _give_up(self, link: _Link, ticket: bytes, reason: str, message: str) -> None:
-        run = self._run(link, ticket)
+        run = self._get_run(link, ticket)
         if ticket in link.unsent:
-            self._records.write([waiting(run, self._clock.now_s())])
+            self._records.write([as_waiting(run, self._clock.now_s())])
             del link.unsent[ticket], link.runs[ticket]
         else:
             self._lifecycle.lose(run, reason, message)
 
-    def _run(self, link: _Link, ticket: bytes) -> Obj:
+    def _get_run(self, link: _Link, ticket: bytes) -> Obj:
         return self._store.get("Instance", *link.runs[ticket])

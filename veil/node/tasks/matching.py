@@ -8,7 +8,7 @@ from veil.kube_rules.selectors import by_labels
 from veil.manifest.ending import is_to_end
 from veil.manifest.kubernetes.task_pools import POOL
 from veil.manifest.values import organisations
-from veil.node.instances.slot_rules import exceeded, lacking
+from veil.node.instances.slot_rules import exceeded_resource, unmet_need
 from veil.objects.split import without_figures
 from veil.rollout.runs import LABEL_CRONJOB
 from veil.types import Figures, Obj
@@ -24,7 +24,7 @@ class Shape:
     size: Figures
 
     @classmethod
-    def of(cls, spec: Obj) -> "Shape":
+    def from_spec(cls, spec: Obj) -> "Shape":
         return cls(spec, without_figures(spec["template"])[1].total())
 
 
@@ -39,9 +39,9 @@ def selects(pool: Shape, labels: Obj, spec: Obj) -> bool:
 
 def obstacle(pool: Shape, task: Shape) -> str:
     """Returns why no slot of the pool can run the task; empty if each can."""
-    if resource := exceeded(pool.size, [task.size]):
+    if resource := exceeded_resource(pool.size, [task.size]):
         return f"it asks for more {resource} than a slot has"
-    if absent := lacking(pool.spec["template"], task.spec["template"]):
+    if absent := unmet_need(pool.spec["template"], task.spec["template"]):
         return f"the pool lacks {absent}"
     wanted, given = task.spec["placement"], pool.spec["placement"]
     if task.spec.get("together") or wanted.get("apart") or wanted.get("antiAffinity"):

@@ -14,10 +14,10 @@ from veil.manifest.references import missing
 from veil.manifest.withheld import withheld_from
 from veil.node.instances.location import leaf_of
 from veil.node.instances.replicas import instances_of
-from veil.node.instances.slot_rules import exceeded
+from veil.node.instances.slot_rules import exceeded_resource
 from veil.node.tasks.matching import Shape, obstacle
 from veil.node.tasks.records import TaskRecords, name_of, task_of
-from veil.node.tasks.runs import assigned, contents_for, waiting
+from veil.node.tasks.runs import as_assigned, as_waiting, contents_for
 from veil.rollout.instance import desired_of, observed_of
 from veil.store.groups import Name
 from veil.types import Clock, Figures, Obj, Random
@@ -35,9 +35,9 @@ class PoolQueue:
 
     waiting: OrderedDict[Name, Figures] = field(default_factory=OrderedDict)
     held: dict[Name, Figures] = field(default_factory=dict)
-    """These wait for something else than room, and let the others pass."""
+    """The runs that wait for something other than room, and let later ones pass."""
     running: dict[Name, tuple[int, str, Figures]] = field(default_factory=dict)
-    """With the number and the leaf of its slot."""
+    """The runs in slots, each with its slot's number and leaf."""
     used: set[int] = field(default_factory=set)
     """The slots that have had a run since the pool's size was last judged."""
     ceiling: int = SLOTS_MAX
@@ -57,27 +57,31 @@ class TaskQueues:
 
     def pools(self, namespace: str | None = None) -> list[Obj]:
         """Returns the valid pools that this node can read, by name."""
-        found = self._store.grouped("Workload", _is_valid_pool).of(True)
-        return [one for one in found if namespace in (None, one["metadata"]["namespace"])]
+        pools = self._store.grouped("Workload", _is_valid_pool).of(True)
+        return [pool for pool in pools if namespace in (None, pool["metadata"]["namespace"])]
 
     def slots(self, pool: Obj) -> dict[int, Obj]:
         """Returns the slots of the pool's present template that are on their nodes, by their numbers."""
         generation = desired_of(pool).generation
-        seen = ((observed_of(one), one) for one in instances_of(self._store, object_id(*name_of(pool))) if leaf_of(one))
-        return {its.replica: one for its, one in seen if its.generation == generation and its.phase == "Running"}
+        slots = {}
+        for instance in filter(leaf_of, instances_of(self._store, object_id(*name_of(pool)))):
+            observed = observed_of(instance)
+            if observed.generation == generation and observed.phase == "Running":
+                slots[observed.replica] = instance
+        return slots
 
-    def note(self, run: Obj, *, is_there: bool) -> None:
+    def note(self, run: Obj, *, exists: bool) -> None:
         """Follows a run that was written or removed."""
         name, task = name_of(run), self._records.find(task_of(run))
         queue = self.queues.setdefault((name[0], run["status"][POOL]["name"]), PoolQueue())
-        goes_on = is_there and not observed_of(run).has_ended
-        if goes_on and not leaf_of(run) and (name in queue.waiting or name in queue.held):
+        is_unfinished = exists and not observed_of(run).has_ended
+        if is_unfinished and not leaf_of(run) and (name in queue.waiting or name in queue.held):
             return
         size = (
             queue.running.pop(name)[2] if name in queue.running else queue.waiting.pop(name, None) or queue.held.pop(name, None)
         )
-        if goes_on and task is not None:
-            size = size or Shape.of(task["spec"]).size
+        if is_unfinished and task is not None:
+            size = size or Shape.from_spec(task["spec"]).size
             if leaf := leaf_of(run):
                 number = int(run["status"][POOL]["slot"].rpartition("-")[2])
                 queue.running[name] = number, leaf, size
@@ -93,7 +97,7 @@ class TaskQueues:
 
     def assign(self) -> None:
         """Fills the slots. Raises StorageUnavailable."""
-        pools = {name_of(one): one for one in self.pools()}
+        pools = {name_of(pool): pool for pool in self.pools()}
         for name, queue in list(self.queues.items()):
             if queue.waiting:
                 self._fill(queue, pools.get(name))
@@ -101,53 +105,59 @@ class TaskQueues:
                 del self.queues[name]
 
     def _fill(self, queue: PoolQueue, pool: Obj | None) -> None:
-        shape, slots, now_s = Shape.of(pool["spec"]) if pool else None, self._open_slots(queue, pool), self._clock.now_s()
-        there: dict[str, list[Figures]] = {leaf: [] for leaf in slots}
+        shape, slots, now_s = Shape.from_spec(pool["spec"]) if pool else None, self._open_slots(queue, pool), self._clock.now_s()
+        sizes_by_slot: dict[str, list[Figures]] = {leaf: [] for leaf in slots}
         for _, leaf, size in queue.running.values():
-            there.get(leaf, []).append(size)
+            sizes_by_slot.get(leaf, []).append(size)
         placed, held = [], []
         for name, size in queue.waiting.items():
             run = self._store.get("Instance", *name)
             if (hindrance := self._hindrance(run, size, shape)) is not None:
-                held.append(waiting(run, now_s, *hindrance))
+                held.append(as_waiting(run, now_s, *hindrance))
                 continue
             assert shape is not None
-            free = (one for one, its in there.items() if len(its) < TASKS_PER_SLOT_MAX and not exceeded(shape.size, [size, *its]))
+            free = (
+                slot
+                for slot, sizes in sizes_by_slot.items()
+                if len(sizes) < TASKS_PER_SLOT_MAX and not exceeded_resource(shape.size, [size, *sizes])
+            )
             if not (leaf := next(free, "")):
                 break
-            there[leaf].append(size)
-            placed.append(assigned(run, slots[leaf], self._random.bytes(16), now_s))
+            sizes_by_slot[leaf].append(size)
+            placed.append(as_assigned(run, slots[leaf], self._random.bytes(16), now_s))
         self._records.write([*placed, *held])
         queue.held |= {name: queue.waiting.pop(name) for name in map(name_of, held)}
 
     def _open_slots(self, queue: PoolQueue, pool: Obj | None) -> dict[str, Obj]:
         if pool is None:
             return {}
-        ready = {number: one for number, one in self.slots(pool).items() if one["status"]["ready"]}
+        ready = {number: slot for number, slot in self.slots(pool).items() if slot["status"]["ready"]}
         count = min(desired_of(pool).replicas, bounds_of(pool).most, queue.ceiling)
-        return {leaf_of(ready[one]): ready[one] for one in range(count) if one in ready and self._is_usable(ready[one])}
+        return {
+            leaf_of(ready[number]): ready[number] for number in range(count) if number in ready and self._is_usable(ready[number])
+        }
 
     def _hindrance(self, run: Obj, size: Figures, pool: Shape | None) -> tuple[str, str] | None:
         """Returns reason and message if room alone would not let the run start."""
-        task, called = self._store.get("Workload", *task_of(run)), f"the TaskPool {run['status'][POOL]['name']}"
+        task, pool_title = self._store.get("Workload", *task_of(run)), f"the TaskPool {run['status'][POOL]['name']}"
         if pool is None:
-            return NO_SLOT, f"{called} is gone: apply it again, or delete this task"
+            return NO_SLOT, f"{pool_title} is gone: apply it again, or delete this task"
         if why := obstacle(pool, Shape(task["spec"], size)):
-            return NO_SLOT, f"{called} has changed, and {why}"
+            return NO_SLOT, f"{pool_title} has changed, and {why}"
         contents = contents_for(task, self._store)
         if absent := missing(task["spec"]["template"], contents):
             return OBJECT_MISSING, f"its namespace has no {absent[0]}"
-        if any(one.get(ONE_POD) for one in contents.get(CLAIM, {}).values()):
-            return NO_SLOT, f"tasks share the claims of {called}, and one is ReadWriteOncePod: use ReadWriteMany"
+        if any(claim.get(ONE_POD) for claim in contents.get(CLAIM, {}).values()):
+            return NO_SLOT, f"tasks share the claims of {pool_title}, and one is ReadWriteOncePod: use ReadWriteMany"
         return None
 
 
 def _is_valid_pool(workload: Obj) -> bool | None:
-    """Any account that may write in the namespace can have sealed anything."""
+    """True for a pool that can be used, else None. Any account that may write in the namespace can have sealed any spec."""
     if not is_pool(workload) or withheld_from(workload):
         return None
     try:
-        shape = Shape.of(workload["spec"])
+        shape = Shape.from_spec(workload["spec"])
         obstacle(shape, shape)
         return not any(broken(workload)) or None
     except (InvalidInput, LookupError, TypeError, ValueError, AttributeError) as error:

@@ -33,30 +33,30 @@ class TaskRecords:
         self._is_writing = False
         self._touched: set[Name] = set()
         """The tasks that another part of the node has changed in the store."""
-        self.on_written: Callable[[Obj, bool], None] = lambda obj, is_there: None
+        self.on_written: Callable[[Obj, bool], None] = lambda obj, exists: None
         self.on_touched: Callable[[], None] = lambda: None
         for kind in ("Workload", "Instance"):
-            store.subscribe(kind, self._changed)
+            store.subscribe(kind, self._on_store_event)
 
     def restore(self) -> None:
         """Shows what the journal has, and no other task."""
         names = self._table.names()
-        shown = [one for kind in ("Instance", "Workload") for one in self.store.list(kind) if is_task(one)]
-        self._show([one for name in names if not self._is_taken(name) for one in self._table.of(*name)], shown)
+        stored = [obj for kind in ("Instance", "Workload") for obj in self.store.list(kind) if is_task(obj)]
+        self._update_store([obj for name in names if not self._is_name_taken(name) for obj in self._table.of(*name)], stored)
         self._touched.update(names)
 
     def find(self, name: Name) -> Obj | None:
-        found = self.store.find("Workload", *name)
-        return found if found is not None and is_task(found) else None
+        workload = self.store.find("Workload", *name)
+        return workload if workload is not None and is_task(workload) else None
 
     def instances(self, name: Name) -> list[Obj]:
-        return [one for one in instances_of(self.store, object_id(*name)) if is_task(one)]
+        return [obj for obj in instances_of(self.store, object_id(*name)) if is_task(obj)]
 
     def write(self, put: Sequence[Obj], removed: Sequence[Obj] = ()) -> None:
         """Removes objects, and then stores others. New ones bring their uid and their time."""
         if put or removed:
             self._table.write(put, removed)
-            self._show(put, removed)
+            self._update_store(put, removed)
 
     def remove(self, task: Obj) -> None:
         self.write([], [*self.instances(name_of(task)), task])
@@ -64,20 +64,26 @@ class TaskRecords:
     def follow_store(self) -> None:
         """Records what clients have changed. A task ends with its namespace, and gives way to a Workload of the chain."""
         for name in list(self._touched):
-            kept, task = self._table.of(*name), self.find(name)
-            if not kept or self._is_taken(name) or kept[0]["status"][POOL]["namespaceUID"] != self.namespace_uid(name[0]):
-                self.write([], [*reversed(kept), *filter(None, [task])])
+            recorded, task = self._table.of(*name), self.find(name)
+            if (
+                not recorded
+                or self._is_name_taken(name)
+                or recorded[0]["status"][POOL]["namespaceUID"] != self.namespace_uid(name[0])
+            ):
+                self.write([], [*reversed(recorded), *filter(None, [task])])
             elif task is None:  # the node is reading the chain anew, and has passed an earlier namespace of the name
-                self._show(kept, [])
+                self._update_store(recorded, [])
             else:
-                known = {name_of(one): _unversioned(one) for one in kept}
-                self.write([one for one in (task, *self.instances(name)) if _unversioned(one) != known.get(name_of(one))])
+                recorded_by_name = {name_of(obj): _unversioned(obj) for obj in recorded}
+                self.write(
+                    [obj for obj in (task, *self.instances(name)) if _unversioned(obj) != recorded_by_name.get(name_of(obj))]
+                )
             self._touched.remove(name)
 
-    def _is_taken(self, name: Name) -> bool:
+    def _is_name_taken(self, name: Name) -> bool:
         return self.store.find("Workload", *name) is not self.find(name)
 
-    def _show(self, put: Sequence[Obj], removed: Sequence[Obj]) -> None:
+    def _update_store(self, put: Sequence[Obj], removed: Sequence[Obj]) -> None:
         self._is_writing = True
         try:
             with self.store.batch(hurried=False):
@@ -90,7 +96,7 @@ class TaskRecords:
         finally:
             self._is_writing = False
 
-    def _changed(self, event: WatchEvent) -> None:
+    def _on_store_event(self, event: WatchEvent) -> None:
         if not self._is_writing and is_task(event.before or event.object):
             self._touched.add(task_of(event.object))
             self.on_touched()

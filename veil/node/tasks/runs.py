@@ -8,7 +8,7 @@ import uuid
 from veil.errors import LimitExceeded
 from veil.manifest.kubernetes.task_pools import POOL
 from veil.manifest.references import Objects, gathered
-from veil.node.instances.containers import container_status, still_true
+from veil.node.instances.containers import carry_over_containers, container_status
 from veil.node.instances.once import has_begun
 from veil.node.instances.reports import instance_conditions, plain_status
 from veil.objects.split import without_figures
@@ -24,57 +24,61 @@ from veil.wire.objects import BODY_MAX_BYTES, Body, Resources
 from veil.wire.peers.tasks import TaskOrder, TaskReport
 from veil.wire.placement.rounds import InstanceStatus
 
-_WHERE = ("node", "peer", "placement")
+_PLACEMENT_FIELDS = ("node", "peer", "placement")
 
 
-def born(random: Random, now_s: float) -> Obj:
+def new_metadata(random: Random, now_s: float) -> Obj:
     """Returns the metadata that a new object gets."""
     return {"uid": str(uuid.UUID(bytes=random.bytes(16), version=4)), "creationTimestamp": rfc3339(now_s)}
 
 
 def new_run(task: Obj, replica: int, random: Random, now_s: float, *, tries: int = 0) -> Obj:
     run = new_instance(task, desired_of(task).generation, replica)
-    metadata = {name: value for name, value in run["metadata"].items() if name != "finalizers"} | born(random, now_s)
-    return waiting(run | {"metadata": metadata, "status": {POOL: {"name": task["status"][POOL]["name"], "tries": tries}}}, now_s)
+    metadata = {name: value for name, value in run["metadata"].items() if name != "finalizers"} | new_metadata(random, now_s)
+    return as_waiting(
+        run | {"metadata": metadata, "status": {POOL: {"name": task["status"][POOL]["name"], "tries": tries}}}, now_s
+    )
 
 
-def waiting(run: Obj, now_s: float, reason: str = PLACING, message: str = "") -> Obj:
+def as_waiting(run: Obj, now_s: float, reason: str = PLACING, message: str = "") -> Obj:
     """Returns the run without a slot."""
-    own = {name: run["status"][POOL][name] for name in ("name", "tries")}
-    message = message or f"it waits for room in a slot of the TaskPool {own['name']}"
-    return _with(run, {POOL: own}, InstanceStatus(phase="Pending", reason=reason, message=message), now_s)
+    pool_status = {name: run["status"][POOL][name] for name in ("name", "tries")}
+    message = message or f"it waits for room in a slot of the TaskPool {pool_status['name']}"
+    return _with_status(run, {POOL: pool_status}, InstanceStatus(phase="Pending", reason=reason, message=message), now_s)
 
 
-def assigned(run: Obj, slot: Obj, ticket: bytes, now_s: float) -> Obj:
-    own = run["status"][POOL] | {"slot": slot["metadata"]["name"], "ticket": ticket.hex()}
-    where = {name: slot["status"][name] for name in _WHERE}
-    return _with(run, where | {POOL: own}, InstanceStatus(phase="Pending", reason="Starting"), now_s)
+def as_assigned(run: Obj, slot: Obj, ticket: bytes, now_s: float) -> Obj:
+    pool_status = run["status"][POOL] | {"slot": slot["metadata"]["name"], "ticket": ticket.hex()}
+    placement = {name: slot["status"][name] for name in _PLACEMENT_FIELDS}
+    return _with_status(run, placement | {POOL: pool_status}, InstanceStatus(phase="Pending", reason="Starting"), now_s)
 
 
-def reported(run: Obj, report: TaskReport, now_s: float) -> Obj:
+def with_report(run: Obj, report: TaskReport, now_s: float) -> Obj:
     if is_of_once(run) and has_begun(run["status"]) and report.status.waits:  # its node has restarted
         return run
     containers = list(map(container_status, report.containers))
-    return _with(run, _lasting(run), report.status, now_s, containers)
+    return _with_status(run, _placement_fields(run), report.status, now_s, containers)
 
 
-def failed(run: Obj, reason: str, message: str, now_s: float) -> Obj:
+def as_failed(run: Obj, reason: str, message: str, now_s: float) -> Obj:
     restarts = run["status"]["restarts"]
     status = InstanceStatus(phase="Failed", reason=reason, message=message, restarts=restarts, observed_s=int(now_s))
-    return _with(run, _lasting(run), status, now_s, run["status"].get("containers"))
+    return _with_status(run, _placement_fields(run), status, now_s, run["status"].get("containers"))
 
 
-def _lasting(run: Obj) -> Obj:
-    return {name: run["status"][name] for name in (*_WHERE, POOL) if name in run["status"]}
+def _placement_fields(run: Obj) -> Obj:
+    return {name: run["status"][name] for name in (*_PLACEMENT_FIELDS, POOL) if name in run["status"]}
 
 
-def _with(run: Obj, lasting: Obj, status: InstanceStatus, now_s: float, containers: list[Obj] | None = None) -> Obj:
+def _with_status(run: Obj, placement: Obj, status: InstanceStatus, now_s: float, containers: list[Obj] | None = None) -> Obj:
     before = run["status"]
-    shown = lasting | plain_status(status, before)
-    shown["conditions"] = instance_conditions(status, "InSlot" if "peer" in lasting else "", before.get("conditions", []), now_s)
-    if known := still_true(containers or [], status):
-        shown["containers"] = known
-    return run | {"status": shown}
+    fields = placement | plain_status(status, before)
+    fields["conditions"] = instance_conditions(
+        status, "InSlot" if "peer" in placement else "", before.get("conditions", []), now_s
+    )
+    if current := carry_over_containers(containers or [], status):
+        fields["containers"] = current
+    return run | {"status": fields}
 
 
 def ticket_of(run: Obj) -> bytes:

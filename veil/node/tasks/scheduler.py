@@ -35,7 +35,7 @@ class TaskHome:
     """True if all nodes of the cluster know slots."""
     namespace_uid: Callable[[str], str]
     on_run: Callable[[Obj, bool], None]
-    """Is told of each Instance that was written, and whether it is still there."""
+    """Is called with each Instance that was written or removed, and whether it still exists."""
     wake: Callable[[], None]
     """Has :meth:`TaskScheduler.sync` called soon."""
     lease_s: float = LAN.lease_s
@@ -55,10 +55,10 @@ class TaskScheduler:
         self._pods: dict[Name, int] = {}
         self._pods_by_namespace = Counter[str]()
         self._is_started = False
-        self.records.on_written, self.records.on_touched = self._written, self._wake
+        self.records.on_written, self.records.on_touched = self._on_record_written, self._wake
         self.records.restore()
         for kind in ("Workload", "Instance", "ConfigMap", "Secret", "PersistentVolumeClaim"):
-            node.store.subscribe(kind, self._stored)
+            node.store.subscribe(kind, self._on_store_event)
 
     def pods_in(self, namespace: str) -> int:
         """Returns how many pods the namespace's tasks ask for; at least one for each."""
@@ -80,21 +80,21 @@ class TaskScheduler:
         if self._is_started:
             self.node.wake()
 
-    def _written(self, obj: Obj, is_there: bool) -> None:
+    def _on_record_written(self, obj: Obj, exists: bool) -> None:
         name = task_of(obj)
         if obj["kind"] == "Instance":
-            self.links.note(obj, is_there=is_there, is_restored=not self._is_started)
-            self.queues.note(obj, is_there=is_there)
-            self.node.on_run(obj, is_there)
+            self.links.note(obj, exists=exists, is_restored=not self._is_started)
+            self.queues.note(obj, exists=exists)
+            self.node.on_run(obj, exists)
         else:
             self._pods_by_namespace[name[0]] -= self._pods.pop(name, 0)
-            if is_there:
+            if exists:
                 self._pods[name] = max(1, obj["spec"]["replicas"])
                 self._pods_by_namespace[name[0]] += self._pods[name]
         self.lifecycle.due[name] = None
         self._wake()
 
-    def _stored(self, event: WatchEvent) -> None:
+    def _on_store_event(self, event: WatchEvent) -> None:
         obj = event.object
         if is_pool(obj) or obj["kind"] not in ("Workload", "Instance"):
             if obj["kind"] != "Instance" and not event.is_of_status:

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 
 from veil.manifest.kubernetes.task_pools import SLOTS_MAX, bounds_of
 from veil.node.instances.slot_rules import RESOURCES
-from veil.node.records.batch import look_at
+from veil.node.records.batch import reconcile_each
 from veil.node.tasks.matching import Shape
 from veil.node.tasks.queues import PoolQueue, TaskQueues
 from veil.node.tasks.records import name_of
@@ -19,7 +19,7 @@ GROW_AFTER_S = 2.0
 
 
 @dataclass(slots=True)
-class _Use:
+class _PoolUse:
     needed_s: dict[int, float] = field(default_factory=dict)
     """When each slot was last needed, or first seen."""
     full_since_s: float = math.inf
@@ -37,37 +37,37 @@ class PoolSizing:
         self._clock = clock
         self._acts = acts
         self._apply = apply
-        self._uses: dict[str, _Use] = {}
+        self._uses: dict[str, _PoolUse] = {}
 
     async def sync(self) -> None:
-        """Looks at each pool once."""
-        pools = {one["metadata"]["uid"]: one for one in self._queues.pools() if self._acts(one["metadata"]["namespace"])}
-        self._uses = {uid: self._uses.get(uid) or _Use() for uid in pools}
-        await look_at(pools.values(), self._resize, for_what="its number of slots")
+        """Resizes each pool that has too few or too many slots."""
+        pools = {pool["metadata"]["uid"]: pool for pool in self._queues.pools() if self._acts(pool["metadata"]["namespace"])}
+        self._uses = {uid: self._uses.get(uid) or _PoolUse() for uid in pools}
+        await reconcile_each(pools.values(), self._resize, for_what="its number of slots")
 
     async def _resize(self, pool: Obj) -> None:
         use, queue = self._uses[pool["metadata"]["uid"]], self._queues.queues.setdefault(name_of(pool), PoolQueue())
         count, generation = pool["spec"]["replicas"], pool["metadata"]["generation"]
         if use.shrunk_generation != generation:
             queue.ceiling = SLOTS_MAX
-        wanted = min(self._wanted(pool, queue, use), queue.ceiling)
+        wanted = min(self._wanted_slots(pool, queue, use), queue.ceiling)
         if wanted < count:
             queue.ceiling, use.shrunk_generation = wanted, generation
         if wanted != count:
             await self._apply(Admitted.of(pool | {"spec": pool["spec"] | {"replicas": wanted}}), pool)
 
-    def _wanted(self, pool: Obj, queue: PoolQueue, use: _Use) -> int:
+    def _wanted_slots(self, pool: Obj, queue: PoolQueue, use: _PoolUse) -> int:
         now_s, bounds, placed = self._clock.monotonic_s(), bounds_of(pool), self._queues.slots(pool)
         count: int = pool["spec"]["replicas"]
         busy = {number for number, _, _ in queue.running.values()}
         needed = range(count) if queue.waiting else busy | queue.used
-        use.needed_s = {one: now_s if one in needed else use.needed_s.get(one, now_s) for one in range(count)}
+        use.needed_s = {number: now_s if number in needed else use.needed_s.get(number, now_s) for number in range(count)}
         queue.used.clear()
         is_full = bool(queue.waiting) and all(number in placed for number in range(count))
         use.full_since_s = min(use.full_since_s, now_s) if is_full else math.inf
-        wanted = max((one + 1 for one, at_s in use.needed_s.items() if now_s - at_s <= bounds.idle_s), default=0)
+        wanted = max((number + 1 for number, at_s in use.needed_s.items() if now_s - at_s <= bounds.idle_s), default=0)
         if is_full and count < bounds.most and (not count or now_s - use.full_since_s >= GROW_AFTER_S):
-            room = Shape.of(pool["spec"]).size
+            room = Shape.from_spec(pool["spec"]).size
             wanted = count + math.ceil(round(sum(1 / _per_slot(room, size) for size in queue.waiting.values()), 6))
         in_use = min(count, max(busy, default=-1) + 1)
         return max(bounds.least, min(wanted, bounds.most), in_use)

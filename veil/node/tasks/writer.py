@@ -1,4 +1,4 @@
-"""Stands before the chain's writer: a Pod or a Job that a pool can run goes into the journal instead."""
+"""Wraps the chain's writer: a Pod or a Job that a pool can run goes into the journal instead."""
 
 import msgspec
 
@@ -11,7 +11,7 @@ from veil.manifest.kubernetes.task_pools import POOL, is_task
 from veil.manifest.schemas import API_VERSION
 from veil.node.tasks.matching import Shape, obstacle, selects
 from veil.node.tasks.records import name_of
-from veil.node.tasks.runs import born
+from veil.node.tasks.runs import new_metadata
 from veil.node.tasks.scheduler import TaskScheduler
 from veil.objects.canonical import Admitted
 from veil.objects.metadata.finalizers import client_finalizers, deletion_grace_s, finalizers_of
@@ -50,7 +50,7 @@ class TaskWriter:
     async def apply(self, wanted: Admitted, live: Obj | None) -> Obj:
         if not (pool := self._pool_for(wanted, live)):
             return await self._writer.apply(wanted, live)
-        task = live or self._new(wanted, pool)
+        task = live or self._new_task(wanted, pool)
         metadata = task["metadata"] | {"labels": wanted.parts.labels, "generation": task["metadata"]["generation"] + 1}
         metadata = {name: value for name, value in metadata.items() if value != {}}
         return self._write(task | {"metadata": metadata, "spec": wanted.spec}, wanted.parts.notes)
@@ -79,10 +79,15 @@ class TaskWriter:
     async def release(self, obj: Obj) -> None:
         await (self.delete(obj) if is_task(obj) else self._writer.release(obj))
 
-    def _new(self, wanted: Admitted, pool: str) -> Obj:
+    def _new_task(self, wanted: Admitted, pool: str) -> Obj:
         parts, random = wanted.parts, self._node.random
         generation = GENERATIONS[int.from_bytes(random.bytes(8)) % len(GENERATIONS)]
-        metadata = {"namespace": parts.namespace, "name": parts.name, "generation": 0, **born(random, self._node.clock.now_s())}
+        metadata = {
+            "namespace": parts.namespace,
+            "name": parts.name,
+            "generation": 0,
+            **new_metadata(random, self._node.clock.now_s()),
+        }
         metadata["annotations"] = {TEMPLATE_GENERATION: str(generation)}
         status = {POOL: {"name": pool, "namespaceUID": self._node.namespace_uid(parts.namespace)}}
         return {"apiVersion": API_VERSION, "kind": "Workload", "metadata": metadata, "status": status}
@@ -108,8 +113,11 @@ class TaskWriter:
             raise Forbidden("older nodes of this cluster cannot hold the slots of a TaskPool", hint=hint)
         if live is not None:
             return _unchanged_pool(live, spec) if is_task(live) else ""
-        shapes = {one["metadata"]["name"]: Shape.of(one["spec"]) for one in self._tasks.queues.pools(parts.namespace)}
-        obstacles = {name: self._obstacle(one, wanted) for name, one in shapes.items() if selects(one, parts.labels, spec)}
+        shapes = {
+            workload["metadata"]["name"]: Shape.from_spec(workload["spec"])
+            for workload in self._tasks.queues.pools(parts.namespace)
+        }
+        obstacles = {name: self._obstacle(shape, wanted) for name, shape in shapes.items() if selects(shape, parts.labels, spec)}
         pool = next((name for name, why in obstacles.items() if not why), "")
         for name, why in obstacles.items() if not pool else ():
             remark(f"{parts.name} gets a placement of its own, not a slot of the TaskPool {name}: {why}")

@@ -1,10 +1,10 @@
-"""Adds the way of changed ConfigMaps and Secrets to the node."""
+"""Adds the delivery of changed ConfigMaps and Secrets to the node."""
 
 from collections.abc import Mapping
 from functools import partial
 
 from veil.mesh.ports import Handler
-from veil.node.homes.committee import CommitteeLink, standing_in
+from veil.node.homes.committee import CommitteeLink, standby_committee
 from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts
 from veil.node.updates.fetching import UpdateFetcher
@@ -21,7 +21,7 @@ class UpdatesCapability(Capability):
     def __init__(self, node: CoreParts) -> None:
         self._updated, self._keeper = node.work.updated_objects, DepositKeeper(node)
         self._handlers = dict(self._keeper.handlers)
-        link = CommitteeLink(node.state.mesh, partial(standing_in, node.work.placement.local), self._handlers)
+        link = CommitteeLink(node.state.mesh, partial(standby_committee, node.work.placement.local), self._handlers)
         self._giver, self._fetcher = KeyGiver(node, link), UpdateFetcher(node, link)
         self._handlers[OBJECT_KEYS] = self._giver.serve
         self._updated.patience_s = self._fetcher.patience_s

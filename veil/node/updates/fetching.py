@@ -23,8 +23,8 @@ log = logging.getLogger(__name__)
 HOME_PATIENCE_S, COMMITTEE_PATIENCE_S = 60.0, 30.0
 """How long a start waits for a value: a home node may be restarting, and a member may still hear the last holder."""
 
-IN_VAIN_S = 15.0
-"""How long the pause between two tries is after that."""
+RETRY_S = 15.0
+"""The pause between two tries, once no start waits for the value."""
 
 
 class UpdateFetcher:
@@ -44,7 +44,7 @@ class UpdateFetcher:
         """Starts the tasks that are missing. Level-triggered."""
         for namespace in [namespace for namespace, task in self._tasks.items() if task.done()]:
             self._tasks.pop(namespace).result()
-        for namespace in {key.namespace_id for key in self._updated.lacking()} - self._tasks.keys():
+        for namespace in {key.namespace_id for key in self._updated.missing_values()} - self._tasks.keys():
             self._tasks[namespace] = asyncio.create_task(self._fetch_all(namespace), name="changed objects")
 
     async def close(self) -> None:
@@ -57,7 +57,7 @@ class UpdateFetcher:
         return [home for home in homes if self._state.acting.among([home], compatibility.OBJECT_UPDATES)]
 
     async def _fetch_all(self, namespace: NamespaceId) -> None:
-        lacking = {key: rows for key, rows in self._updated.lacking().items() if key.namespace_id == namespace}
+        lacking = {key: rows for key, rows in self._updated.missing_values().items() if key.namespace_id == namespace}
         for record in self._node.work.placement.records_of(namespace):
             if isinstance(record.report, Renew) and record.report.status.phase not in ("Succeeded", "Failed"):
                 await self._fetch(
@@ -66,7 +66,7 @@ class UpdateFetcher:
         if not self._updated.is_awaited(namespace) and not all(
             self._updated.has(row) for rows in lacking.values() for row in rows
         ):
-            await asyncio.sleep(IN_VAIN_S)
+            await asyncio.sleep(RETRY_S)
 
     async def _fetch(self, namespace: NamespaceId, question: bytes, rows: list[ObjectRow]) -> None:
         for home in (*self._homes(namespace), None):

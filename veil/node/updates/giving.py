@@ -31,19 +31,19 @@ _MALFORMED = (KeyError, TypeError, ValueError, AttributeError, OverflowError)
 
 
 @dataclass(slots=True)
-class _Deposited:
-    made_of: tuple[int, ObjectKeys, ShareHolders]
+class _WorkloadDeposits:
+    inputs: tuple[int, ObjectKeys, ShareHolders]
     deposits: dict[PeerId, bytes]
     delivered: dict[PeerId, tuple[int, float]] = field(default_factory=dict)
     """Which incarnation of each member has taken its deposit, and when."""
 
 
 class KeyGiver:
-    """Reads a replica's template on this node: what a holder says of it counts for nothing."""
+    """Gives holders the keys to changed objects. It reads the template on this node, and does not trust the holder's copy."""
 
     def __init__(self, node: CoreParts, link: CommitteeLink) -> None:
         self._state, self._peer, self._clock, self._link = node.state, node.base.identity.peer_id, node.base.clock, link
-        self._deposited: dict[ObjectId, _Deposited] = {}
+        self._deposited: dict[ObjectId, _WorkloadDeposits] = {}
 
     async def serve(self, sender: PeerId, payload: bytes) -> bytes:
         """Answers an ObjectKeysQuestion; with no keys unless the sender holds a replica that is wanted and has not ended."""
@@ -86,11 +86,11 @@ class KeyGiver:
                 body = await self._state.contents.template(workload.envelope)
                 spec = body.spec if body is not None else {}
                 keys = await self._keys(workload.envelope.namespace, spec.get("template") or {}, spec.get("objects") or {})
-                before, made_of = self._deposited.get(workload.object_id), (workload.generation, keys, committee)
-                if before is not None and before.made_of == made_of:
+                before, inputs = self._deposited.get(workload.object_id), (workload.generation, keys, committee)
+                if before is not None and before.inputs == inputs:
                     deposited[workload.object_id] = before
                 elif keys.keys:
-                    deposited[workload.object_id] = _Deposited(made_of, _deposits(workload, keys, committee))
+                    deposited[workload.object_id] = _WorkloadDeposits(inputs, _deposits(workload, keys, committee))
         self._deposited = deposited
         await asyncio.gather(*(self._deliver(*member) for member in alive_among(self._link.mesh, committee.members).items()))
 

@@ -1,6 +1,6 @@
 """A committee member keeps a share for each template whose objects have changed, and gives it out while no home node is alive.
 
-Otherwise a replica that moves during an outage would start with the values of its template's day.
+Otherwise a replica that moves during an outage would start with the values that were sealed into its template.
 """
 
 import asyncio
@@ -27,7 +27,7 @@ class DepositKeeper:
     def __init__(self, node: CoreParts) -> None:
         self._state, self._placement, self._folder = node.state, node.work.placement, node.base.settings.directory / FOLDER
         self._writing = asyncio.Lock()
-        self.handlers: dict[str, Handler] = {KEYS_DEPOSIT: self._take, STANDBY_KEYS: self._answer}
+        self.handlers: dict[str, Handler] = {KEYS_DEPOSIT: self._store_deposit, STANDBY_KEYS: self._answer}
 
     async def sweep(self) -> None:
         """Forgets the deposits of templates that are gone. The projection must have caught up."""
@@ -42,7 +42,7 @@ class DepositKeeper:
     def _path(self, workload: Anchored) -> Path:
         return self._folder / f"{(workload.object_id + self._state.view.life(workload.object_id)).hex()}-{workload.generation}"
 
-    async def _take(self, sender: PeerId, payload: bytes) -> bytes:
+    async def _store_deposit(self, sender: PeerId, payload: bytes) -> bytes:
         deposit = decode(payload, KeysDeposit)
         workload = anchored(self._state.view, ObjectId(deposit.workload))
         if (

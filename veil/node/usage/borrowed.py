@@ -1,4 +1,4 @@
-"""Fetches the lenders' statements, and keeps what can be true of them.
+"""Fetches the lenders' statements, and accepts as much of them as is plausible.
 
 A lender reports each moment once, and none of the future. For no time does its machine count for more than the whole namespace
 asked for then. The rest is kept apart as disputed.
@@ -54,10 +54,8 @@ class BorrowedHours:
         """Asks the lenders whose turn it is."""
         for namespace in self._orders.active:
             self._note_holders(namespace)
-        now_s, alive = (
-            self._clock.monotonic_s(),
-            {member.peer for member in self._state.mesh.members() if member.state is PeerState.ALIVE},
-        )
+        now_s = self._clock.monotonic_s()
+        alive = {member.peer for member in self._state.mesh.members() if member.state is PeerState.ALIVE}
         due = [lender for lender in self._lenders() if lender.peer in alive and self._due_s(lender) <= now_s]
         await self._fetch_from(sorted(due, key=self._due_s)[:ASKED_AT_ONCE])
 
@@ -103,7 +101,7 @@ class BorrowedHours:
             log.debug("%s does not report what it has lent: %s", lender.name, error)
 
     def _spans(self, lender: NodeRow, namespaces: set[NamespaceId], statement: UsageStatement) -> list[UsageSpan]:
-        """Leaves out the namespaces whose record other nodes keep. Raises WireInvalid."""
+        """Returns the statement's hours, without the namespaces whose record other nodes keep. Raises WireInvalid."""
         spans, name = [], self._state.guests.name_of(lender.organisation)
         for line in statement.lines:
             if line.namespace not in namespaces:

@@ -38,12 +38,10 @@ class UsageCapability(Capability):
     """Implements the API's UsageSource."""
 
     def __init__(self, node: CoreParts) -> None:
-        self._state, self._peer, self._clock, self._journal = (
-            node.state,
-            node.base.identity.peer_id,
-            node.base.clock,
-            node.base.journal,
-        )
+        self._state = node.state
+        self._peer = node.base.identity.peer_id
+        self._clock = node.base.clock
+        self._journal = node.base.journal
         self._lent = LentHours(node)
         self._statements = LenderStatements(node, self._lent)
         self._orders = NamespaceOrders(node)
@@ -91,7 +89,7 @@ class UsageCapability(Capability):
             "since": times[0],
             "until": times[-1],
             **rows_of((record for record, _ in answers), len(edges) - 1, names),
-            "missing": sorted((self._missing(*entry) for entry in behind.items()), key=lambda entry: entry["node"]),
+            "missing": sorted((self._describe_gap(*entry) for entry in behind.items()), key=lambda entry: entry["node"]),
             "steps": times[:-1],
         }
 
@@ -148,7 +146,7 @@ class UsageCapability(Capability):
                 departures.append((node, counters.value(name)))
         return departures
 
-    def _missing(self, machine: PeerId, counted_ms: int) -> Obj:
+    def _describe_gap(self, machine: PeerId, counted_ms: int) -> Obj:
         metadata = next((member.metadata for member in self._state.mesh.members() if member.peer == machine), b"")
         if not self._state.view.access.is_member(machine):
             why = "it has left the cluster with its record"

@@ -42,8 +42,8 @@ class LentHours:
         self._inherited = {binding.key for binding in self._placement.bindings() if binding.state == "bound"}
         """The replicas from before this start, until it is known what became of them."""
         self._resume_by_s: float | None = None
-        self._placement.subscribe_bindings(self._look)
-        self._placement.subscribe_statuses(self._look)
+        self._placement.subscribe_bindings(self._track_stays)
+        self._placement.subscribe_statuses(self._track_stays)
 
     async def sync(self) -> None:
         has_news = self._ended or self._inherited or any(stay.since_ms > self.counted_ms for stay in self._staying.values())
@@ -54,7 +54,7 @@ class LentHours:
         """Brings the record up to now, unless the node has only just started. Raises StorageUnavailable."""
         if not self._state.follower.caught_up or not self._resume():
             return
-        self._look()
+        self._track_stays()
         now_ms = self._now_ms()
         stays = [*self._ended, *(replace(stay, until_ms=now_ms) for stay in self._staying.values())]
         if stays:
@@ -69,7 +69,7 @@ class LentHours:
     def _now_ms(self) -> int:
         return max(self.counted_ms, int(self._clock.now_s() * SECOND_MS))
 
-    def _look(self) -> None:
+    def _track_stays(self) -> None:
         held = {binding.key: binding for binding in self._placement.bindings() if self._holds_room(binding)}
         for key in self._staying.keys() - held.keys():
             self._ended.append(replace(self._staying.pop(key), until_ms=self._now_ms()))
@@ -78,7 +78,7 @@ class LentHours:
                 self._staying[key] = _Stay(meter, _size_of(held[key]), self._now_ms())
 
     def _holds_room(self, binding: Binding) -> bool:
-        """A replica counts from the agent's first word of it, and not while its node may not run it."""
+        """True if the replica counts: from the agent's first status until it ends, but not while its node may not run it."""
         status = self._placement.said(binding.key)
         if binding.state == "reserved" or status is None or status.phase in ("Succeeded", "Failed"):
             return False
@@ -94,7 +94,7 @@ class LentHours:
         return UsageMeter(LENT, self._peer, key.namespace_id, borrower, self._state.guests.name_of(borrower))
 
     def _resume(self) -> bool:
-        """Adds the time in which guests ran on without this process, if they are still wanted here. False while that is open."""
+        """Adds the time in which guests that are still wanted ran without this process. Returns False until that is known."""
         if not self._inherited:
             return True
         placement, now_s, guests = self._placement, self._clock.monotonic_s(), {}
@@ -132,8 +132,8 @@ def _spans(stays: Iterable[_Stay], since_ms: int, until_ms: int) -> Iterator[Usa
     by_meter = defaultdict(list)
     for stay in stays:
         by_meter[stay.meter].append(stay)
-    for meter, its_stays in by_meter.items():
-        edges = {min(max(at_ms, since_ms), until_ms) for stay in its_stays for at_ms in (stay.since_ms, stay.until_ms)}
+    for meter, meter_stays in by_meter.items():
+        edges = {min(max(at_ms, since_ms), until_ms) for stay in meter_stays for at_ms in (stay.since_ms, stay.until_ms)}
         for start_ms, end_ms in pairwise(sorted(edges)):
-            held = Amounts.total(stay.size for stay in its_stays if stay.since_ms <= start_ms < stay.until_ms)
+            held = Amounts.total(stay.size for stay in meter_stays if stay.since_ms <= start_ms < stay.until_ms)
             yield UsageSpan(meter, start_ms, end_ms, held.times((end_ms - start_ms) / HOUR_MS))

@@ -23,7 +23,7 @@ LINGER_S = 600.0
 CLOCK_SLACK_MS = 5 * SECOND_MS
 """By how much the clocks of two machines may differ."""
 
-LOOKED = "usage-looked-ms"
+SYNCED_COUNTER = "usage-looked-ms"
 """The journal's counter that says in which hour the node has last noted its orders."""
 
 _Template = tuple[ObjectId, int, bytes]
@@ -41,7 +41,7 @@ class NamespaceOrders:
     def __init__(self, node: CoreParts) -> None:
         self._state, self._peer, self._clock = node.state, node.base.identity.peer_id, node.base.clock
         self._peaks, self._counters = node.base.journal.usage_peaks, node.base.journal.counters
-        self._looked_ms = self._counters.value(LOOKED)
+        self._synced_ms = self._counters.value(SYNCED_COUNTER)
         self._orders: dict[_Template, _Order] = {}
         self.active = self._peaks.namespaces()
         """The namespaces whose present peak may be more than nothing."""
@@ -53,12 +53,12 @@ class NamespaceOrders:
         """Adds what the last writes ask for, without a look at other workloads. Raises StorageUnavailable."""
         rows = [self._state.projection.object(*key) for key in self._written if key[0] == KINDS["Workload"]]
         self._written.clear()
-        wanted = self._wanted(filter(None, rows))
+        wanted = self._wanted_templates(filter(None, rows))
         now_ms = int(self._clock.now_s() * SECOND_MS)
-        if (self._looked_ms - CLOCK_SLACK_MS) // HOUR_MS < now_ms // HOUR_MS:  # they may belong to the hour before
+        if (self._synced_ms - CLOCK_SLACK_MS) // HOUR_MS < now_ms // HOUR_MS:  # they may belong to the hour before
             await self.sync()
             return
-        await asyncio.gather(*(self._learn(template, wanted[template]) for template in wanted.keys() - self._orders.keys()))
+        await asyncio.gather(*(self._fetch_size(template, wanted[template]) for template in wanted.keys() - self._orders.keys()))
         for template, envelope in wanted.items():
             order, namespace = self._orders.get(template), namespace_of(template[0])
             if order is None:  # its resources are still on their way
@@ -72,9 +72,9 @@ class NamespaceOrders:
 
     async def sync(self) -> None:
         """Counts all workloads again. Raises StorageUnavailable."""
-        wanted = self._wanted(self._state.projection.objects(KINDS["Workload"]))
+        wanted = self._wanted_templates(self._state.projection.objects(KINDS["Workload"]))
         new = wanted.keys() - self._orders.keys()
-        await asyncio.gather(*(self._learn(template, wanted[template]) for template in new))
+        await asyncio.gather(*(self._fetch_size(template, wanted[template]) for template in new))
         learnt = {namespace_of(template[0]) for template in new if template in self._orders}
         now_s, now_ms, holders = self._clock.monotonic_s(), int(self._clock.now_s() * SECOND_MS), self._state.reports.holders
         held = {key[:2] for workload, _, _ in self._orders for key in holders.places_of(workload)}
@@ -88,7 +88,7 @@ class NamespaceOrders:
             asked[namespace_of(template[0])].append(order.size.times(order.replicas))
         unknown = (held | {template[:2] for template in wanted}) - {template[:2] for template in self._orders}
         unsure = {namespace_of(workload) for workload, _ in unknown}  # as with an older template after a restart
-        since_ms = (self._looked_ms or now_ms) - CLOCK_SLACK_MS  # a new order may be as old as the last look
+        since_ms = (self._synced_ms or now_ms) - CLOCK_SLACK_MS  # a new order may be as old as the last look
         for namespace in self.active | asked.keys():
             total = self._totals[namespace] = Amounts.total(asked[namespace])
             if namespace in unsure:
@@ -99,11 +99,11 @@ class NamespaceOrders:
                 self.active.add(namespace)
             else:
                 self.active.discard(namespace)
-        if self._looked_ms // HOUR_MS < now_ms // HOUR_MS:
-            self._counters.raise_to(LOOKED, now_ms)
-        self._looked_ms = now_ms
+        if self._synced_ms // HOUR_MS < now_ms // HOUR_MS:
+            self._counters.raise_to(SYNCED_COUNTER, now_ms)
+        self._synced_ms = now_ms
 
-    def _wanted(self, rows: Iterable[ObjectRow]) -> dict[_Template, Envelope]:
+    def _wanted_templates(self, rows: Iterable[ObjectRow]) -> dict[_Template, Envelope]:
         wanted: dict[_Template, Envelope] = {}
         keeps = cache(self._keeps_record_of)
         for row in rows:
@@ -119,7 +119,7 @@ class NamespaceOrders:
         homes = [home for home in access.homes(namespace) if access.is_own(home, namespace)]
         return not homes or self._peer in homes
 
-    async def _learn(self, template: _Template, envelope: Envelope) -> None:
+    async def _fetch_size(self, template: _Template, envelope: Envelope) -> None:
         try:
             if (resources := await self._state.contents.resources(envelope)) is not None:
                 self._orders.setdefault(template, _Order(Amounts.of(resources.total())))

@@ -28,7 +28,7 @@ def edges_of(since: str, until: str, now_ms: int) -> tuple[int, ...]:
 
 
 def _moment_ms(name: str, text: str, now_ms: int) -> int:
-    """Both ends are rounded down, so periods that meet count nothing twice."""
+    """Parses one end of a period. Both ends are rounded down, so periods that meet count nothing twice."""
     at_ms = int(max(now_ms - KEPT_MS, _unix_ms(name, text, now_ms)))
     return now_ms if at_ms >= now_ms else at_ms - at_ms % grain_ms(now_ms - at_ms)
 

@@ -21,7 +21,7 @@ Record = dict[tuple[UsageMeter, int], Amounts]
 
 
 def read_record(sums: UsageSums) -> Record:
-    """Raises WireInvalid."""
+    """Returns the record that a machine has sent. Raises WireInvalid."""
     record = {}
     for entry in sums.meters:
         meter = UsageMeter(entry.side, PeerId(entry.machine), entry.namespace, entry.partner, entry.partner_name)
@@ -34,7 +34,7 @@ def rows_of(records: Iterable[Record], step_count: int, names: Mapping[str, str]
     """Returns the rows by side. ``names`` has the present organisations."""
     steps: dict[tuple[str, str], dict[int, Amounts]] = defaultdict(lambda: defaultdict(Amounts))
     known_names = dict(names)
-    for (meter, step), hours in _joined(records).items():
+    for (meter, step), hours in _join_records(records).items():
         known_names.setdefault(meter.partner, meter.partner_name)
         steps[meter.side, meter.partner][step] = steps[meter.side, meter.partner][step].plus(hours)
     rows: Obj = {}
@@ -48,7 +48,7 @@ def rows_of(records: Iterable[Record], step_count: int, names: Mapping[str, str]
     return rows
 
 
-def _joined(records: Iterable[Record]) -> Record:
+def _join_records(records: Iterable[Record]) -> Record:
     """Several home nodes have copies of one meter. The fullest counts, and what one of them has accepted is not disputed."""
     joined: Record = defaultdict(Amounts)
     for record in records:

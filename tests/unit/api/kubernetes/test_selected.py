@@ -61,7 +61,7 @@ async def test_events_of_an_instance_are_found_by_its_pod_and_its_owner(served: 
         served.store.put(an_instance())
         instance = served.store.get("Instance", "default", "hello-1-0")
         marked = {**instance, "metadata": {**instance["metadata"], "annotations": {BEGUN_ANEW: "2026-01-01T00:00:00.5Z"}}}
-        InstanceEvents(served.store, SystemClock()).changed(served.store.put(marked), {}, {"phase": "Running"})
+        InstanceEvents(served.store, SystemClock()).note_change(served.store.put(marked), {}, {"phase": "Running"})
 
         async def found(resource: Resource, name: str) -> list[str]:
             """As `kubectl describe` and `kubectl events --for` ask."""
@@ -81,7 +81,7 @@ async def test_a_numbered_replica_is_selected_by_the_name_that_it_knows(served: 
     served.store.put(a_workload(ordered=True))
     for name in ("hello-1-0", "hello-2-0", "hello-2-1"):
         served.store.put(an_instance(name))
-        InstanceEvents(served.store, SystemClock()).changed(
+        InstanceEvents(served.store, SystemClock()).note_change(
             served.store.get("Instance", "default", name), {}, {"phase": "Running"}
         )
     async with served.client() as client:

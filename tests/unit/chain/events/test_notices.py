@@ -8,7 +8,7 @@ from tests.doubles.chain.registry import FAKE_PARTS
 from tests.unit.chain.events.projected import caught_up, content, following
 from tests.unit.node.world import World
 from veil.chain.records import ASK_FREELY
-from veil.node.conditions.checks import limits_kept
+from veil.node.conditions.checks import check_limits_kept
 from veil.store.projection import Projection
 from veil.types import Digest, Epoch
 from veil.wire.policy import DAY_S, NEW_CLUSTER, NOTICE_S, ClusterPolicy, changed, read_policy, write_policy
@@ -38,13 +38,13 @@ async def test_what_is_stricter_or_no_limit_applies_at_once_beside_what_waits(wo
     found = await after(world, min_candidates=2, replicas_per_hour=4, finality="safe")
     assert (found.min_candidates, found.replicas_per_hour, found.finality) == (8, 4, "safe")
     assert world.projection.announced_policy() == await world.chain.get_policy()
-    well, reason, message = limits_kept(world.projection)
+    well, reason, message = check_limits_kept(world.projection)
     assert (well, reason) == (False, "WeakeningAnnounced")
     assert message.startswith("from 1970-01-04T")
     assert message.endswith("the policy has minCandidates 2")
     await after(world, NOTICE_S)
     assert world.projection.policy() == await world.chain.get_policy()
-    assert limits_kept(world.projection).reason == "NoneAnnounced"
+    assert check_limits_kept(world.projection).reason == "NoneAnnounced"
 
 
 async def test_only_a_policy_that_is_weaker_still_begins_the_notice_again(world: World) -> None:
@@ -58,10 +58,10 @@ async def test_only_a_policy_that_is_weaker_still_begins_the_notice_again(world:
 async def test_setting_it_back_withdraws_it(world: World) -> None:
     await world.chain.grant_role(ASK_FREELY, world.chain.operator)
     await after(world, min_candidates=1)
-    assert world.chain.operator in limits_kept(world.projection).message
+    assert world.chain.operator in check_limits_kept(world.projection).message
     await world.chain.revoke_role(ASK_FREELY, world.chain.operator)
     await after(world, min_candidates=8)
-    assert limits_kept(world.projection).well
+    assert check_limits_kept(world.projection).well
     assert await after(world, NOTICE_S) == NEW_CLUSTER
 
 
@@ -71,7 +71,7 @@ async def test_the_notice_cannot_be_switched_off_first(world: World, first_step:
     assert (await after(world, min_candidates=1)).min_candidates == 8
     await after(world, NOTICE_S)
     assert (await after(world, replicas_per_hour=0)).replicas_per_hour == 0
-    assert limits_kept(world.projection).reason == "NoNotice"
+    assert check_limits_kept(world.projection).reason == "NoNotice"
 
 
 async def test_the_default_of_decisions_is_weaker_than_any_figure(world: World) -> None:

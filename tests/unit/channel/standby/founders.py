@@ -75,12 +75,12 @@ class Machine:
             make=self._make,
             caught_up=lambda: self.caught_up,
         )
-        self.projection.subscribe(self.switch.look)
+        self.projection.subscribe(self.switch.follow_policy)
         self._following = asyncio.create_task(follow(node.chain, self.projection))
         await self.projection.wait_until(lambda: self.projection.head()[0] == node.chain.ledger.state.head.rv, 5)
         await self.switch.catch_up()
         self.caught_up = True
-        self.switch.look()
+        self.switch.follow_policy()
 
     def _make(self, path: Path, address: Address) -> Channel:
         node = self.node
@@ -105,7 +105,7 @@ class Machine:
 
     def see(self, standstill: Standstill | None) -> None:
         self.standstill = standstill
-        self.switch.look()
+        self.switch.follow_policy()
 
     def row(self, name: str = "web") -> ObjectRow | None:
         return self.projection.object(WORKLOAD, object_id("default", name))

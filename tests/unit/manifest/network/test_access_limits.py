@@ -4,7 +4,7 @@ import pytest
 
 from veil.errors import ManifestInvalid
 from veil.manifest.validation.validate import validate_object
-from veil.node.sites.planning import planned
+from veil.node.sites.planning import plan_sites
 from veil.types import Obj
 
 BACKEND = {"service": {"name": "web", "port": {"number": 80}}}
@@ -82,4 +82,4 @@ def test_a_usual_class_is_accepted(name: str) -> None:
 
 def test_a_stored_ingress_is_served_as_before() -> None:
     stored = ingress({"nginx.com/jwt-key": "key"}, ingressClassName="internal")
-    assert planned([stored], lambda *_: None, held={}, thumbprints={}, own=str, now_s=0).sites
+    assert plan_sites([stored], lambda *_: None, held={}, thumbprints={}, own=str, now_s=0).sites

@@ -7,7 +7,7 @@ from tests.doubles.api import FakeNode
 from veil.client.kinds import HTTPROUTES, NETWORKING_INGRESSES
 from veil.errors import ManifestInvalid
 from veil.manifest.validation.validate import read
-from veil.node.sites.planning import MALFORMED, SitePlan, planned
+from veil.node.sites.planning import MALFORMED, SitePlan, plan_sites
 from veil.services.state import SiteRoute
 from veil.types import Obj
 
@@ -28,7 +28,7 @@ spec:
 
 def plan_of(ingress: Obj) -> SitePlan:
     found = {"Service": {"spec": {"ports": [{"port": 80}]}}}
-    return planned([ingress], lambda kind, *_: found.get(kind), held={}, thumbprints={"default": "print"}, own=str, now_s=0)
+    return plan_sites([ingress], lambda kind, *_: found.get(kind), held={}, thumbprints={"default": "print"}, own=str, now_s=0)
 
 
 def test_each_path_leads_to_the_first_rule_that_has_it() -> None:

@@ -23,7 +23,7 @@ from veil.node.backups.jobs import BackupJobs
 from veil.node.backups.ledger import BackupLedger
 from veil.node.backups.leftovers import BackupLeftovers
 from veil.node.backups.restores import Restores
-from veil.node.backups.supervision import BACKUPS_S, BackupStanding, BackupSupervision
+from veil.node.backups.supervision import BACKUPS_S, BackupContext, BackupSupervision
 from veil.node.backups.work import access_of
 from veil.objects.canonical import Admitted
 from veil.objects.claims.of_replicas import lacking_claims
@@ -101,7 +101,7 @@ class BackupHome:
         tidy = BackupLeftovers(
             store, clock, acts=lambda name: True, apply=self.apply, delete=self.delete, held=lambda: self.held
         ).sync
-        standing = BackupStanding(
+        standing = BackupContext(
             acts=lambda name: True, place=place_of(HOME), least_version=lambda: self.least_version, tidy=tidy
         )
         self.backups = BackupSupervision(store, clock, standing, errands, ledger, Restores(store, errands, ledger, clock, random))

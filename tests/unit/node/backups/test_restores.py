@@ -11,7 +11,7 @@ from veil.errors import Conflict, InvalidInput, NotFound, Refused, RestoreNeedsC
 from veil.identity import peer_id_text
 from veil.manifest.claims import terminating
 from veil.manifest.kubernetes.volume_claims import KIND
-from veil.node.backups.choice import FIRST_COPY_AFTER_S, bound_together, chosen_copy
+from veil.node.backups.choice import FIRST_COPY_AFTER_S, choose_copy, claims_sharing_node
 from veil.node.backups.restores import NODE_WAIT_S
 from veil.objects.claims.views import to_kubernetes
 from veil.store.backup_records import RECORD, as_record, state_in, state_name
@@ -122,11 +122,11 @@ async def test_a_restore_that_is_refused_changes_nothing(cause: str) -> None:
 async def test_a_copy_is_chosen_by_time_day_or_id() -> None:
     copies = [ListedCopy(id=f"{day}" * 16, at_s=day * 86400 + 3600) for day in (1, 2, 3)]
     asked = {"": 2, "1970-01-03": 1, "1970-01-03T01:00:00Z": 1, "1970-01-03T01:30:00+01:00": 0, "11111111": 0}
-    assert {at: copies.index(chosen_copy("files", copies, at)) for at in asked} == asked
+    assert {at: copies.index(choose_copy("files", copies, at)) for at in asked} == asked
     with pytest.raises(NotFound):
-        chosen_copy("files", copies, "1970-01-01")
+        choose_copy("files", copies, "1970-01-01")
     with pytest.raises(InvalidInput):
-        chosen_copy("files", copies, "yesterday")
+        choose_copy("files", copies, "yesterday")
 
 
 async def lost_replica(*, replicas: int = 1) -> BackupHome:
@@ -172,7 +172,7 @@ async def test_a_replicas_claim_on_a_node_that_lives_keeps_its_place() -> None:
 async def test_a_claim_takes_along_all_claims_of_the_replica_that_it_is_tied_to() -> None:
     home = BackupHome()
     workloads = [await home.statefulset({}), naming(home, "files", "data-db-1")]
-    assert bound_together("files", workloads) == {"files", "data-db-1", "cache-db-1"}
+    assert claims_sharing_node("files", workloads) == {"files", "data-db-1", "cache-db-1"}
 
 
 def finish_elsewhere(home: BackupHome) -> None:

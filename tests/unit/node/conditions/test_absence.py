@@ -22,10 +22,10 @@ async def test_a_lasting_trouble_is_an_absence(has_standby: bool, lasts_s: int, 
     absence = NodeAbsence(LoopClock(), has_standby=lambda: has_standby, trouble=trouble, returned=returned)
     for _ in range(lasts_s):
         await asyncio.sleep(1)
-        absence.look()
+        absence.check()
     assert (absence.stands_aside, returned.called) == (counts, False)
     trouble.return_value = ""
-    absence.look()
+    absence.check()
     assert (absence.stands_aside, returned.called) == (False, counts)
 
 
@@ -34,7 +34,7 @@ async def test_a_suspension_shows_before_any_loop_has_run() -> None:
     absence = NodeAbsence(LoopClock(), has_standby=lambda: True, trouble=str, returned=returned)
     await asyncio.sleep(ABSENT_AFTER_S + 1)
     had_slept = absence.has_slept
-    absence.look()
+    absence.check()
     assert (had_slept, absence.has_slept, returned.call_count) == (True, False, 1)
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 from veil.mesh.ports import Reach, Trial
-from veil.node.conditions.reachability import judge
+from veil.node.conditions.reachability import judge_reachability
 from veil.types import PeerId
 
 PUBLIC, PRIVATE = "/ip4/203.0.113.7/tcp/4001", "/ip4/10.0.0.5/tcp/4001"
@@ -35,6 +35,6 @@ def trial(peer: PeerId, *reached: str) -> Trial:
     ],
 )
 def test_who_reached_the_node_where(reach: Reach, verdict: tuple[bool, str, str]) -> None:
-    well, reason, message = judge(reach, lambda peer: peer[:1].decode())
+    well, reason, message = judge_reachability(reach, lambda peer: peer[:1].decode())
     assert (well, reason) == verdict[:2]
     assert verdict[2] in message

@@ -71,7 +71,7 @@ async def watching(
     chain.endpoints.current()._exchange = pool.exchange  # type: ignore[method-assign]
     blocks = MissingBlocks(chain.sender, clock)
     watch = StandstillWatch(
-        directory=directory, blocks=blocks, projection=world.projection, mesh=world.mesh, clock=clock, changed=changed
+        directory=directory, blocks=blocks, projection=world.projection, mesh=world.mesh, clock=clock, on_change=changed
     )
     chain.heed(watch.standstill)
     task = asyncio.create_task(watch.run())

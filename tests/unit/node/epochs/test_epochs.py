@@ -334,7 +334,7 @@ async def test_the_tests_notice_a_member_that_trusts_any_journal(
     keeping: Keeping, children: type[FakeChild], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A broken twin: without the registry's word, the lost journal's share is used again."""
-    monkeypatch.setattr(ShareClaims, "of", lambda self, epoch: ShareOwner.OURS)
+    monkeypatch.setattr(ShareClaims, "owner_of", lambda self, epoch: ShareOwner.OURS)
     with pytest.raises(AssertionError):
         await test_a_member_that_lost_its_journal_does_not_decrypt_again_in_that_epoch(keeping, children)
 

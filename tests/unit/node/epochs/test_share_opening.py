@@ -21,7 +21,7 @@ from veil.fhe.decryption.keyshare import KeyShare
 from veil.fhe.keys.ceremony import CeremonyResult
 from veil.identity import peer_id_text
 from veil.mesh.blobs import BlobStore
-from veil.node.epochs.facts import facts_of
+from veil.node.epochs.facts import epoch_facts
 from veil.node.epochs.retired import KEPT_S
 from veil.node.epochs.spent_keys import SpentSealingKeys
 from veil.store.journal import StoredShares
@@ -99,7 +99,7 @@ async def test_a_joint_share_is_the_sum_of_the_dealers_pieces(keeping: Keeping) 
     assert kept is not None
     found = KeyShare.from_secret(kept)
     assert (found.key, found.member, set(found.values)) == (KEY.name, 2, {1 + 2 + 3})
-    shown = facts_of(keeping.keeper.parts, keeping.world.projection, keeping.world.view.policy())["keyEpoch"]
+    shown = epoch_facts(keeping.keeper.parts, keeping.world.projection, keeping.world.view.policy())["keyEpoch"]
     assert (shown["dealers"], shown["runs"]) == ([peer_id_text(one.peer_id) for one in DEALERS], 16)
 
 

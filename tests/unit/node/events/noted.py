@@ -18,7 +18,7 @@ class Noted:
 
     def say(self, name: str = "hello-1-0", **status: object) -> None:
         after = {"phase": "Creating", "reason": "", **status}
-        self.events.changed(instance(name), self.status, after)
+        self.events.note_change(instance(name), self.status, after)
         self.status = after
 
     def all(self) -> list[tuple[str, str, int]]:

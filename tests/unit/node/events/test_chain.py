@@ -46,7 +46,7 @@ def test_disputes_keys_and_the_policy_are_noted_on_what_they_are_about() -> None
         PolicyChanged(rv=5, policy=b""),
         ObjectDeleted(rv=6, kind=1, object_id=ObjectId(bytes(32)), generation=Generation(1)),
     ):
-        heard(noted).hear(block(noted, event))
+        heard(noted).note_block(block(noted, event))
         noted.clock.time_s += 1
     assert found(noted) == {
         ("Node", "node-p", "Warning", "DisputeOpened", 1),
@@ -60,8 +60,8 @@ def test_disputes_keys_and_the_policy_are_noted_on_what_they_are_about() -> None
 def test_a_node_that_reads_years_of_history_notes_the_last_hour() -> None:
     noted = Noted()
     events = heard(noted)
-    events.hear(block(noted, EpochActivated(rv=1, epoch=1), age_s=TTL_S + 1))
-    events.hear(block(noted, EpochActivated(rv=2, epoch=2), age_s=TTL_S - 60))
+    events.note_block(block(noted, EpochActivated(rv=1, epoch=1), age_s=TTL_S + 1))
+    events.note_block(block(noted, EpochActivated(rv=2, epoch=2), age_s=TTL_S - 60))
     assert [name for _, name, *_ in found(noted)] == ["epoch-2"]
 
 
@@ -69,7 +69,7 @@ def test_own_transactions_are_counted_by_what_became_of_them() -> None:
     noted = Noted()
     events = heard(noted)
     for result in ("mined", "DeadlineExceeded", "mined"):
-        events.sent("applyObjects", result)
+        events.note_transaction("applyObjects", result)
         noted.clock.time_s += 1
     account = OPERATOR.lower()
     assert found(noted) == {

@@ -1,7 +1,7 @@
 """Events of members: what is worth a note, and where the notes are."""
 
 from tests.unit.node.events.noted import Noted
-from veil.node.events.nodes import NodeEvents, told
+from veil.node.events.nodes import NodeEvents, describe_change
 from veil.types import Obj
 
 
@@ -15,7 +15,7 @@ def status(phase: str = "Active", mesh: str = "alive", **conditions: str) -> Obj
 
 
 def reasons(before: Obj, after: Obj) -> list[tuple[str, bool]]:
-    return [(one.reason, one.usual) for one in told(before, after)]
+    return [(one.reason, one.usual) for one in describe_change(before, after)]
 
 
 def test_what_the_registry_and_the_mesh_say_is_told_once() -> None:

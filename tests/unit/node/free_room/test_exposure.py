@@ -45,14 +45,14 @@ def test_counts_outlive_a_restart_and_a_later_reserve_takes_nothing_back(counter
     clock = Mock(monotonic_s=lambda: 0)
     first = Exposure(counters, clock, before, lambda _: {"a"})
     for _ in range(30):
-        first.answered(HELLO, with_reserve=bool(before))
+        first.count_round(HELLO, with_reserve=bool(before))
     assert rows(first) == rows(Exposure(counters, clock, 10, lambda _: set())) == [(30, KNOWN_BITS[before][-1])]
 
 
 def test_counts_wait_for_their_time_and_for_a_full_disk(counters: Counters) -> None:
     clock = Mock(monotonic_s=lambda: 0)
     exposure = Exposure(counters, clock, 0, lambda _: {"a"})
-    exposure.answered(HELLO, with_reserve=False)
+    exposure.count_round(HELLO, with_reserve=False)
     with patch.object(counters, "reserve", side_effect=StorageUnavailable("full")):
         assert rows(exposure) == []
     assert rows(exposure) == []

@@ -186,7 +186,7 @@ async def test_a_home_node_that_is_back_says_nothing_until_it_has_heard_all_hold
     scene.ready(0, lab.peer)
     listening = StartListening(LoopClock(), PERIOD_S)
     for turn in range(20):
-        scene.home.is_listening = listening.goes_on(can_admit=turn >= 15)
+        scene.home.is_listening = listening.must_wait(can_admit=turn >= 15)
         if turn == 16:
             scene.ready(1, city.peer)
         await scene.turns(1)
@@ -197,7 +197,7 @@ async def test_a_home_node_that_is_back_says_nothing_until_it_has_heard_all_hold
 async def test_a_home_node_without_chain_or_keys_answers_in_the_end():
     listening = StartListening(LoopClock(), PERIOD_S)
     await asyncio.sleep(LISTEN_MAX_S)
-    assert not listening.goes_on(can_admit=False)
+    assert not listening.must_wait(can_admit=False)
 
 
 async def test_one_member_reads_no_name_and_invents_no_holder(scene):

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from tests.unit.node.instances.bindings import binding
-from veil.node.instances.claims import LocalNode, kept_out
+from veil.node.instances.claims import LocalNode, replicas_waiting_for_claims
 from veil.types import Generation
 from veil.wire.objects import object_id
 from veil.wire.placement.rounds import InstanceStatus
@@ -31,8 +31,8 @@ def waiting(*states: str, claim: dict[str, Any], one_workload: bool = False) -> 
         if state in STATUSES
     }
     going_on = {one.key for one, state in zip(bindings, states, strict=True) if state != "ending"}
-    out = kept_out(
-        [(one, {"volumes": [{"name": "data", "claim": claim}]}) for one in bindings], going_on, LocalNode(said=said.get)
+    out = replicas_waiting_for_claims(
+        [(one, {"volumes": [{"name": "data", "claim": claim}]}) for one in bindings], going_on, LocalNode(status_of=said.get)
     )
     return [one.key in out for one in bindings]
 

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.unit.node.events.noted import Noted, instance
-from veil.node.instances.events import PER_INSTANCE_MAX, PRUNE_EVERY_S, TOTAL_MAX, TTL_S, told
+from veil.node.instances.events import PER_INSTANCE_MAX, PRUNE_EVERY_S, TOTAL_MAX, TTL_S, events_for_change
 from veil.types import Obj
 
 PLACEMENT = {"shard": 3, "sequence": 7}
@@ -16,17 +16,17 @@ def noted() -> Noted:
 
 def test_what_is_worth_a_note() -> None:
     running = {"phase": "Running", "reason": "", "ready": True, "placement": PLACEMENT, "node": "node-2"}
-    assert told({}, running) == [
+    assert events_for_change({}, running) == [
         ("Placed", "on node-2: shard 3, append 7"),
         ("Running", "every container runs and is ready"),
     ]
-    assert told(running, running) == []
+    assert events_for_change(running, running) == []
     signed = {**running, "placement": {"shard": 3, "leaf": "ab"}}
-    assert told({"phase": "Running"}, signed) == [("Placed", "on node-2: shard 3, signed by two coordinators")]
-    assert told(signed, {**running, "placement": {**PLACEMENT, "leaf": "ab"}}) == [], "the append comes later"
-    assert told(running, {**running, "restarts": 1}) == [("Restarted", "a container was restarted")]
+    assert events_for_change({"phase": "Running"}, signed) == [("Placed", "on node-2: shard 3, signed by two coordinators")]
+    assert events_for_change(signed, {**running, "placement": {**PLACEMENT, "leaf": "ab"}}) == [], "the append comes later"
+    assert events_for_change(running, {**running, "restarts": 1}) == [("Restarted", "a container was restarted")]
     looping = {**running, "phase": "Creating", "reason": "CrashLoopBackOff", "message": "it ended with 3"}
-    assert told(running, looping) == [("CrashLoopBackOff", "it ended with 3")]
+    assert events_for_change(running, looping) == [("CrashLoopBackOff", "it ended with 3")]
 
 
 def test_the_same_again_counts_up(noted: Noted) -> None:

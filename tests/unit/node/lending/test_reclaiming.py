@@ -56,7 +56,7 @@ class Lender:
                 self.member.service.status_changed(key, InstanceStatus(phase=phase, ready=True))
             await self.reclaiming.sync()
             for key in self.draining.wanting_turns():
-                self.draining.hear(key, self.verdict)
+                self.draining.apply_verdict(key, self.verdict)
             self.draining.sync(off_duty=False)
 
     async def restarted(self):

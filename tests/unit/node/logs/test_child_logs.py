@@ -12,7 +12,7 @@ import pytest
 
 from veil.mesh.child import Child
 from veil.node.child_logs import CONTROLLERS_LOG, READ_MAX_BYTES, ChildLogs
-from veil.node.log_lines import WithPriority, goes_to_journal
+from veil.node.log_lines import JournalHandler, goes_to_journal
 from veil.output.log_format import level_of
 from veil.processes.log_files import LOG_MAX_BYTES
 from veil.services.carrier.lookups import Lookups
@@ -31,7 +31,7 @@ def test_an_inherited_variable_does_not_mean_the_journal(monkeypatch: pytest.Mon
 
 @pytest.mark.parametrize(("level", "priority"), [(logging.DEBUG, 7), (logging.INFO, 6), (logging.WARNING, 4), (logging.ERROR, 3)])
 def test_each_line_of_a_record_has_its_priority(level: int, priority: int) -> None:
-    WithPriority(written := io.StringIO()).handle(logging.makeLogRecord({"levelno": level, "msg": "a", "exc_text": "  b"}))
+    JournalHandler(written := io.StringIO()).handle(logging.makeLogRecord({"levelno": level, "msg": "a", "exc_text": "  b"}))
     assert written.getvalue() == f"<{priority}>a\n<{priority}>  b\n"
 
 

@@ -12,7 +12,7 @@ from tests.doubles.clocks import HandClock
 from veil.errors import MeshUnavailable
 from veil.node.conditions import faults
 from veil.node.conditions.faults import Faults
-from veil.node.log_lines import BURST, QUIET_S, Json, Sparing
+from veil.node.log_lines import BURST, QUIET_S, FloodFilter, JsonFormatter
 
 
 @pytest.fixture
@@ -33,7 +33,7 @@ class Kept(logging.Handler):
 def log(clock: HandClock) -> Iterator[tuple[logging.Logger, list[str], Faults]]:
     """A logger, what is written of it, and what is remembered."""
     logger, kept, found = logging.getLogger("veil.test"), Kept(), Faults(clock.monotonic_s)
-    kept.addFilter(Sparing(clock.monotonic_s))
+    kept.addFilter(FloodFilter(clock.monotonic_s))
     logger.setLevel(logging.INFO)
     for handler in (kept, found):
         logger.addHandler(handler)
@@ -87,7 +87,7 @@ def test_json_is_one_object_a_line_with_the_traceback() -> None:
         raise KeyError("config")
     except KeyError:
         record = logging.LogRecord("veil.x", logging.ERROR, "x.py", 1, "image %s:\nü\x9b2J", ("a:1",), sys.exc_info())
-    (line,) = Json().format(record).splitlines()
+    (line,) = JsonFormatter().format(record).splitlines()
     told = json.loads(line)
     assert (told["level"], told["logger"], told["message"]) == ("ERROR", "veil.x", "image a:1:\nü\x9b2J")
     assert line.isprintable()

@@ -248,7 +248,7 @@ class AmongLiars(Whole):
             uses += [execs.open_exec(instance, container="main", command=["sh"], tty=False), execs.open_port(instance, 80)]
             uses.append(home.attach(instance))
         dialled = AsyncMock(side_effect=lambda peer: ServiceAddress(peer=peer, hosts=("192.0.2.1",), port=1))
-        with patch.object(uplinks, "request_uplink") as attach, patch.object(home._reachability, "of", dialled):
+        with patch.object(uplinks, "request_uplink") as attach, patch.object(home._reachability, "address_of", dialled):
             for result in await asyncio.gather(*uses, return_exceptions=True):
                 assert isinstance(result, VeilError) or not isinstance(result, Exception), result
         self.noted += [(call.args[2].peer, "an uplink") for call in attach.call_args_list]

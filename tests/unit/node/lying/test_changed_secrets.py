@@ -117,7 +117,7 @@ async def test_a_holder_waits_for_the_true_value_for_a_while_and_keeps_it(world,
     ]
 
     def seen(updated=node.work.updated_objects):
-        (instance,) = updated.applied_to(desired_instances(bindings, world.world.projection, caught_up=True), bindings).values()
+        (instance,) = updated.apply_to(desired_instances(bindings, world.world.projection, caught_up=True), bindings).values()
         return [variable["value"] for variable in instance.spec["containers"][0].get("env", ())], instance.awaits_objects
 
     async def fetch(keys):
@@ -147,6 +147,6 @@ async def test_a_holder_waits_for_the_true_value_for_a_while_and_keeps_it(world,
     assert b"okapi-new" not in file.read_bytes()
     world.world.forget("Secret", LOGIN)
     assert seen() == ([], False)
-    restarted.applied_to({}, [])
+    restarted.apply_to({}, [])
     await restarted.sweep()
     assert not file.exists()

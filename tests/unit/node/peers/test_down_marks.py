@@ -141,7 +141,7 @@ class Scene:
     def first(self, about: Member) -> Member:
         """Whose turn it is first."""
         some = next(member for member in self.members if member is not about)
-        order = list(some.marks._ranked(about.peer, some.marks._look()))
+        order = list(some.marks._rank_signers(about.peer, some.marks._track_deaths()))
         return self.members[self.peers.index(order[0])]
 
 

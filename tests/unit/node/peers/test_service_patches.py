@@ -66,7 +66,7 @@ class Asking:
         """Compares what the node has with the answer that a node of 0.7.0 gets."""
         question = encode(ServicesQuestion(namespace=SPACE))
         whole = decode(await self._request(self.scene.world.identity.peer_id, WHOLE_SERVICES, question), ServicesAnswer)
-        heard, policies = self.scene.far._heard["default"], encode(whole.policies) if whole.policies else b""
+        heard, policies = self.scene.far._answers["default"], encode(whole.policies) if whole.policies else b""
         assert (heard.services, heard.policies, heard.ticket) == (whole.services, policies, whole.ticket)
 
 
@@ -188,10 +188,10 @@ async def test_a_silent_home_node_takes_one_deadline(asking: Asking) -> None:
 
 async def test_a_ticket_is_renewed_while_the_names_stay(asking: Asking) -> None:
     await asking.ask()
-    before = asking.scene.far._heard["default"]
+    before = asking.scene.far._answers["default"]
     await asyncio.sleep(STEP_S)
     await asking.ask()
-    after = asking.scene.far._heard["default"]
+    after = asking.scene.far._answers["default"]
     assert after.services is before.services
     assert after.ticket not in (None, before.ticket)
 
@@ -199,7 +199,7 @@ async def test_a_ticket_is_renewed_while_the_names_stay(asking: Asking) -> None:
 async def test_a_node_that_runs_nothing_there_gets_no_patch_for_the_answer_that_it_has(asking: Asking) -> None:
     scene, world = asking.scene, asking.scene.world
     await asking.ask()
-    question = encode(ServicesQuestion(namespace=SPACE, known=scene.far._heard["default"].shared_digest))
+    question = encode(ServicesQuestion(namespace=SPACE, known=scene.far._answers["default"].shared_digest))
     scene.ready(0, world.identity.peer_id)
     assert await world.far.request(world.identity.peer_id, SERVICES, question) == encoded_patch(None, None)
     with pytest.raises(MeshUnavailable):
@@ -220,7 +220,7 @@ async def test_a_node_learns_the_blocks_of_the_nodes_that_run_its_namespace(aski
     scene.ready(1, home, InstanceStatus(phase="Pending"))
     reached = {str(block_at(USUAL_POD_NETWORK, scene.world.projection.address_blocks()[home])): home}, [home]
     assert await known() == reached
-    scene.far._heard.clear()
+    scene.far._answers.clear()
     asking.fault = "lost"
     assert await known() == reached, "after a restart without a home node"
     asking.fault = ""

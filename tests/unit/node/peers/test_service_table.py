@@ -1,7 +1,7 @@
 """The carrier's services start from what the node remembers, and follow the answers of home nodes."""
 
 from veil.node.peers.service_table import ServiceTable
-from veil.node.peers.services import _Heard
+from veil.node.peers.services import _HomeAnswer
 from veil.services.state import Replica, Service, ServiceBackend
 from veil.wire.peers.services import NamedService, ServicesAnswer
 
@@ -19,5 +19,5 @@ def test_an_answer_with_repeated_and_unsorted_names_does_not_spoil_the_next() ->
     table = ServiceTable("a", lambda _: {}, ())
     for names in ("xxzy", "xy"):
         services = tuple(NamedService(name=name, ports=(), udp_ports=(), named=(), workloads=()) for name in names)
-        table.follow(_Heard.of(ServicesAnswer(services=services, policies=None, ticket=None), None).services)
+        table.follow(_HomeAnswer.from_message(ServicesAnswer(services=services, policies=None, ticket=None), None).services)
         assert [one.name for one in table.services] == sorted(set(names))

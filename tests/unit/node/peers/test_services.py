@@ -238,7 +238,7 @@ async def test_what_is_known_holds_while_no_home_node_answers_and_over_a_restart
     await scene.far.sync()
     assert scene.state() == before
     scene.far._carrier = CarrierSupervisor(scene.directory / "far", address="10.88.0.1", listen="0.0.0.0:0", cgroup="")
-    scene.far._heard.clear()
+    scene.far._answers.clear()
     await scene.far.sync()
     assert (scene.state().services, scene.state().addresses) == (before.services, before.addresses)
     assert scene.state().spaces == before.spaces

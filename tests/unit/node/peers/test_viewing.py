@@ -254,11 +254,11 @@ async def test_a_namespace_comes_in_pages(scene: Scene, monkeypatch: pytest.Monk
         await scene.world.workload(f"w{number}")
     scene.grant(Right.VIEW)
     await scene.far.look()
-    pages = scene.far.viewing._seen[SPACE[:16]].pages
+    pages = scene.far.viewing._views[SPACE[:16]].pages
     assert len(pages) == 5
     assert sum(len(answer.workloads or ()) for _, answer in pages.values()) == 5
     await scene.far.viewing.sync()
-    assert scene.far.viewing._seen[SPACE[:16]].pages == pages
+    assert scene.far.viewing._views[SPACE[:16]].pages == pages
 
 
 async def test_who_is_no_home_node_has_nothing_to_give(scene: Scene) -> None:

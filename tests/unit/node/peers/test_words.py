@@ -27,7 +27,7 @@ async def test_the_owner_reads_the_registry_s_own_words(scene: Scene) -> None:
     assert scene.message == IN_FULL, "the next renewal says the same as the last one"
     warnings = {event["message"] for event in scene.world.store.list("Event") if event["type"] == "Warning"}
     assert warnings == {PLAIN, IN_FULL}
-    assert scene.home.reports.said_of(HELLO)[1, 0][0].message == IN_FULL, "what viewers are shown"
+    assert scene.home.reports.last_reports_of(HELLO)[1, 0][0].message == IN_FULL, "what viewers are shown"
     scene.say(InstanceStatus(phase="Pending", reason="DiskPressure", message="the disk is full"))
     assert scene.message == "the disk is full"
 

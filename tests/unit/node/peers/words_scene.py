@@ -4,7 +4,7 @@ from tests.doubles.clocks import LoopClock
 from tests.unit.node.world import HELLO, World
 from veil.identity import Identity
 from veil.node.instances.reports import InstanceReports
-from veil.node.peers.words import MeshWords
+from veil.node.peers.words import MeshFailureDetails
 from veil.objects.contents import Contents
 from veil.objects.reader import ChainReader
 from veil.types import Generation, PeerId, ReplicaKey
@@ -23,7 +23,7 @@ class Site:
         self.told = {KEY: ("ImagePullBackOff", IN_FULL)}
         self.mesh = world.network.mesh(identity.peer_id)
         self.reports = InstanceReports(world.store, world.projection, LoopClock())
-        self.words = MeshWords(
+        self.words = MeshFailureDetails(
             identity=identity,
             mesh=self.mesh,
             access=world.view.access,

@@ -192,6 +192,6 @@ async def test_a_node_starts_one_of_two_pods_on_a_claim_that_is_for_one(home: Ho
     await home.apply(claim("files", accessModes=["ReadWriteOncePod"]), deployment("one", "files"), deployment("two", "files"))
     await home.start("one")
     first, second = home.binding("one"), home.binding("two")
-    node = LocalNode(home.place(1), said={first.key: InstanceStatus(phase="Running", observed_s=0)}.get)
+    node = LocalNode(home.place(1), status_of={first.key: InstanceStatus(phase="Running", observed_s=0)}.get)
     desired = desired_instances([first, second], home.world.nodes[1].projection, caught_up=True, node=node)
     assert (desired[first.key].has_claims, desired[second.key].has_claims) == (True, False)

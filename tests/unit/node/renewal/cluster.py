@@ -25,7 +25,7 @@ from veil.node.epochs.gate import EpochGate
 from veil.node.peers.member import LocalMember
 from veil.node.renewal.plan import PlanFacts
 from veil.node.renewal.ports import OwnKeys
-from veil.node.renewal.renewer import LOOK_S, KeyRenewer
+from veil.node.renewal.renewer import SYNC_S, KeyRenewer
 from veil.node.renewal.statuses import KEY_RENEWAL
 from veil.store.rows import EpochRow, NodeRow
 from veil.types import Address, Epoch, PeerId, Secret, SystemRandom
@@ -218,7 +218,7 @@ class RenewingCluster:
             await asyncio.gather(*(part.sync() for node in running for part in (node.gate, node.renewer)))
             await asyncio.sleep(step_s)
 
-    async def until(self, holds: Callable[[], object], *, step_s: float = 2 * LOOK_S) -> None:
+    async def until(self, holds: Callable[[], object], *, step_s: float = 2 * SYNC_S) -> None:
         for _ in range(200):
             if holds():
                 return

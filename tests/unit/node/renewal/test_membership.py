@@ -6,7 +6,7 @@ from msgspec.structs import asdict, replace
 from tests.unit.ceremony.joint.toy import wrong_in
 from tests.unit.node.renewal.cluster import BLANK, peers
 from tests.unit.node.renewal.founded import FoundedCluster
-from veil.node.renewal.renewer import IDLE_S, LOOK_S, PATIENCE_S
+from veil.node.renewal.renewer import IDLE_S, PATIENCE_S, SYNC_S
 from veil.types import Epoch
 from veil.wire.codec import digest, encode
 from veil.wire.dealers import TwinKeyEpoch
@@ -30,15 +30,15 @@ async def test_the_first_keys_come_as_soon_as_the_last_founder(founded: FoundedC
     (c,) = await founded.admit("c")
     await c.stop()
     await founded.run(PATIENCE_S, step_s=PATIENCE_S)
-    await founded.run(LOOK_S, step_s=LOOK_S)
+    await founded.run(SYNC_S, step_s=SYNC_S)
     assert a.shows("RenewalWaits", "the first keys (2 of 3): node-c does not answer")
     await c.start()
-    await founded.run(IDLE_S, step_s=LOOK_S)
+    await founded.run(IDLE_S, step_s=SYNC_S)
     epoch = founded.epochs[1]
     assert (type(epoch), seats_of(epoch), epoch.parameters) == (TwinKeyEpoch, (2, "abc"), "flooded")
     await c.stop()
     await founded.join("f", "b")
-    await founded.run(LOOK_S, step_s=LOOK_S)
+    await founded.run(SYNC_S, step_s=SYNC_S)
     assert {node.consents.accepted()[Epoch(1)].digest for node in founded.dealers} == {digest(epoch)}
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 from tests.unit.node.sites.ingresses import BEGIN, OBJECTS, a_certificate, an_ingress, backend
 from veil.node.sites.certificates import is_due
 from veil.node.sites.certified import pem_in
-from veil.node.sites.planning import SitePlan, planned
+from veil.node.sites.planning import SitePlan, plan_sites
 from veil.services.state import SiteRoute
 from veil.types import Obj
 
@@ -21,7 +21,7 @@ def plan(
     *ingresses: Obj, held: dict[str, str] | None = None, day: int = 0, files: Sequence[Path] = (), **secrets: Obj
 ) -> SitePlan:
     known = OBJECTS | {("Secret", "shop", name): secret for name, secret in secrets.items()}
-    return planned(
+    return plan_sites(
         ingresses,
         lambda *key: known.get(key),
         held=held or {},

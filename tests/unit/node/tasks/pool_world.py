@@ -25,7 +25,7 @@ from veil.client.requests import MERGE
 from veil.errors import MeshUnavailable
 from veil.identity import peer_id_text
 from veil.manifest.kubernetes.task_pools import is_task
-from veil.node.instances.location import placed
+from veil.node.instances.location import locate_instance
 from veil.node.instances.slots import SlotNode, Slots
 from veil.node.loop import LevelLoop
 from veil.node.tasks.desk import TaskDesk
@@ -226,7 +226,7 @@ class PoolWorld:
         await eventually(lambda: self.pods() == list(phases))
 
     async def log(self, name: str) -> bytes:
-        peer, key = placed(self.tasks.records.instances(("default", name))[0])
+        peer, key = locate_instance(self.tasks.records.instances(("default", name))[0])
         return b"".join([piece async for piece in self.hosts[peer].agent.sessions.logs(key, LogOptions(follow=True))])
 
     @property

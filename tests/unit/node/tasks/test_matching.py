@@ -8,7 +8,9 @@ A, B = "0x" + "ab" * 20, "0x" + "cd" * 20
 
 
 def shape(organisations: list[str]) -> Shape:
-    return Shape.of({"placement": {"organisations": organisations}, "template": {"containers": [{"name": "a", "image": "a"}]}})
+    return Shape.from_spec(
+        {"placement": {"organisations": organisations}, "template": {"containers": [{"name": "a", "image": "a"}]}}
+    )
 
 
 @pytest.mark.parametrize(

@@ -39,7 +39,7 @@ async def test_tasks_take_turns_in_a_slot_and_leave_nothing_behind(world: PoolWo
     assert (len(world.chain.applied), world.chain.deleted) == (1, [])
     assert [phase for _, phase in host.told if phase != "gone"] == ["Running"], "placement hears of no task"
     assert not any((host.machine.records, host.journal.hosted_tasks.all(), world.journal.task_objects.names()))
-    assert not any((host.slots._present, host.desk._homes[HOME].told, world.tasks.links._links[host.peer].runs))
+    assert not any((host.slots._present, host.desk._homes[HOME].sent, world.tasks.links._links[host.peer].runs))
     assert not any((host.directory / "logs").iterdir())
 
 
