@@ -14,6 +14,7 @@ from pathlib import Path
 from veil.chain.ports import Objects
 from veil.channel.channel import Channel
 from veil.channel.generations import in_channel, on_chain
+from veil.concurrency.task_set import TaskSet
 from veil.node.loop import LevelLoop
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
@@ -61,8 +62,8 @@ class ChannelSwitch:
         self._make = make
         self._caught_up = caught_up
         self._channel: Channel | None = None
-        self._tasks: list[asyncio.Task[None]] = []
-        self._ending: set[asyncio.Task[None]] = set()
+        self._tasks = TaskSet()
+        self._ending = TaskSet()
         self._is_switching = False
         self._was_standing = False
         self._was_cut_off = True
@@ -137,10 +138,8 @@ class ChannelSwitch:
     def _fetch_ledgers(self, channel: Channel, after_s: float) -> None:
         if self._fetching is not None:
             self._fetching.cancel()
-            self._tasks.remove(self._fetching)
         channel.catching_up.has_ledgers.clear()
-        self._fetching = asyncio.create_task(self._catch_up_after(channel, after_s))
-        self._tasks.append(self._fetching)
+        self._fetching = self._tasks.start(self._catch_up_after(channel, after_s), name="fetch the ledgers")
 
     async def _catch_up_after(self, channel: Channel, after_s: float) -> None:
         await asyncio.sleep(after_s)
@@ -166,7 +165,8 @@ class ChannelSwitch:
             LevelLoop("anchors of the channel", lambda: self._anchor(channel), period_s=ANCHOR_S),
             self._settling,
         )
-        self._tasks = [asyncio.create_task(loop.run(), name=loop.name) for loop in loops]
+        for loop in loops:
+            self._tasks.start(loop.run(), name=loop.name)
         log.info("the cluster has the state channel %s", address)
         return channel
 
@@ -174,19 +174,15 @@ class ChannelSwitch:
         log.info("the state channel %s is fully settled", channel.address)
         channel.ledgers.withdraw()
         channel.catching_up.has_ledgers.set()  # writes may wait for it
-        task = asyncio.create_task(self._close(channel, self._tasks))
-        self._ending.add(task)
-        task.add_done_callback(self._ending.discard)
-        self._tasks, self._fetching = [], None
+        self._ending.start(self._close(channel, self._tasks), name="close the channel")
+        self._tasks, self._fetching = TaskSet(), None
 
-    async def _close(self, channel: Channel, tasks: list[asyncio.Task[None]]) -> None:
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+    async def _close(self, channel: Channel, tasks: TaskSet) -> None:
+        await tasks.close()
         await channel.close()
 
     async def close(self) -> None:
-        await asyncio.gather(*self._ending, return_exceptions=True)
+        await self._ending.wait()
         if self._channel is not None:
             await self._close(self._channel, self._tasks)
 

@@ -13,6 +13,8 @@ from typing import Any
 
 from tenacity import AsyncRetrying, RetryCallState, retry_if_exception_type, wait_random_exponential
 
+from veil.concurrency.retries import retrying
+from veil.concurrency.task_set import cancel_and_wait
 from veil.durable import replace_file
 from veil.errors import ChainUnavailable, ConfigInvalid, RuntimeUnavailable, VeilError
 from veil.node.chain_follower import ChainFollower
@@ -56,13 +58,13 @@ async def start_chain(base: Foundation, stop: asyncio.Event) -> bool:
 
 async def check_assumed_chain(base: Foundation, follower: ChainFollower) -> None:
     """Returns once the checks of a start have passed. Until then the follower shows why they fail."""
-    while base.chain.endpoints.are_unchecked:
-        try:
-            await _check(base)
-            follower.error = None
-        except VeilError as error:
-            follower.error = error
-            await asyncio.sleep(CHECK_AGAIN_S)
+
+    def show_error(error: VeilError) -> None:
+        follower.error = error
+
+    if base.chain.endpoints.are_unchecked:
+        await retrying(VeilError, first_s=CHECK_AGAIN_S, most_s=CHECK_AGAIN_S, on_retry=show_error)(_check, base)
+        follower.error = None
 
 
 async def _check(base: Foundation) -> None:
@@ -90,9 +92,7 @@ async def until_available(start: Callable[[], Coroutine[Any, Any, None]], stop: 
         starting.result()
         return True
     finally:
-        for task in (starting, stopping):
-            task.cancel()
-        await asyncio.gather(starting, stopping, return_exceptions=True)
+        await cancel_and_wait(starting, stopping)
 
 
 class _WaitLogger:

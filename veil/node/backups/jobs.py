@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from veil.access.access import Access
+from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import Conflict, LimitExceeded, VeilError
 from veil.node.backups.ledger import error_text
 from veil.types import Clock, PeerId
@@ -100,9 +101,7 @@ class BackupJobs:
 
     async def close(self) -> None:
         """Stops all jobs."""
-        for job in self._jobs.values():
-            job.task.cancel()
-        await asyncio.gather(*(job.task for job in self._jobs.values()), return_exceptions=True)
+        await cancel_and_wait(*(job.task for job in self._jobs.values()))
 
     def _start(self, sender: PeerId, order: BackupOrder) -> _Job:
         running = [job for job in self._jobs.values() if job.claim.namespace == order.claim.namespace and not job.task.done()]

@@ -1,9 +1,8 @@
 """A home node records the outcome of a claim's backups, and which data programs have to wait for."""
 
-import asyncio
 from collections.abc import Awaitable, Callable
-from contextlib import suppress
 
+from veil.concurrency.retries import retrying
 from veil.errors import Conflict, NotFound, VeilError
 from veil.manifest.claims import address_of, place_of_claim
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
@@ -87,8 +86,4 @@ class BackupLedger:
 
 
 async def _retry_on_conflict(write: Callable[[], Awaitable[None]]) -> None:
-    for _ in range(TRIES_MAX - 1):
-        with suppress(Conflict):
-            return await write()
-        await asyncio.sleep(AGAIN_S)
-    return await write()
+    await retrying(Conflict, attempts=TRIES_MAX, first_s=AGAIN_S, most_s=AGAIN_S)(write)

@@ -8,6 +8,7 @@ from functools import partial
 
 from msgspec.structs import replace
 
+from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import Conflict, NotFound, VeilError
 from veil.manifest.backups import EVERY
 from veil.manifest.schemas import API_VERSION
@@ -96,9 +97,7 @@ class BackupSupervision:
     async def close(self) -> None:
         """Stops following. The acting home node goes on with a restore."""
         tasks = [job.task for job in (*self._copying.values(), *self._restoring.values())]
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await cancel_and_wait(*tasks)
 
     def _start_due_job(self, claim: BackedClaim) -> None:
         key, state = _key(claim), state_of(claim, self._store)

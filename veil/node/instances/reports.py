@@ -14,6 +14,7 @@ from typing import Literal
 from msgspec.structs import replace
 
 from veil.access.departed import owner_has_departed
+from veil.bounded_dict import BoundedDict
 from veil.identity import peer_id_text
 from veil.manifest.ending import WorkOutcome
 from veil.manifest.kubernetes.once import is_once
@@ -106,7 +107,7 @@ class InstanceReports:
         the versions of the workload and its Instances."""
         self._due = {_full_name(workload) for workload in store.list("Workload")}
         """The workloads whose status may have changed."""
-        self._early_reports: dict[ReplicaKey, tuple[InstanceStatus, float]] = {}
+        self._early_reports = BoundedDict[ReplicaKey, tuple[InstanceStatus, float]](EARLY_MAX)
         """Holds reasons that came before their workload, each with its time: they show as soon as it is here."""
         self._due_namespaces: set[str] = set()
         for kind in ("Namespace", "Workload", "Instance"):
@@ -170,8 +171,6 @@ class InstanceReports:
         else:
             if bound is None and not self._has_arrived(workload_id):
                 self._early_reports[key] = status, self._clock.monotonic_s()
-                if len(self._early_reports) > EARLY_MAX:
-                    del self._early_reports[next(iter(self._early_reports))]
             self.on_unshown(key, status)
 
     def _once_pod(self, instance: Obj) -> Obj | None:

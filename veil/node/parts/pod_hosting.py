@@ -1,13 +1,12 @@
 """These parts hold room in one namespace of a Kubernetes cluster, and run Instances there as pods."""
 
-import asyncio
-
 from veil.agent.machine.consent import Consent
 from veil.agent.machine.image_pulls import ImagePolicy
 from veil.agent.plan.builds import Builds
 from veil.agent.volumes.data_directories import KeptData
 from veil.client.mirror import Mirror
 from veil.concurrency.loops import kept_up
+from veil.concurrency.task_set import TaskSet
 from veil.node.conditions.health import Condition, ConditionVerdict
 from veil.node.loop import Periodic
 from veil.node.offers import offers_of
@@ -76,7 +75,7 @@ class PodHosting:
             on_gone=circles.instance_gone,
         )
         self.meter = self.agent.meter
-        self._tasks: list[asyncio.Task[None]] = []
+        self._tasks = TaskSet()
 
     def lent(self) -> None:
         """Placeholders give way to the cluster's own pods, so the room of a Kubernetes member is never fixed."""
@@ -118,14 +117,13 @@ class PodHosting:
 
     async def start(self) -> None:
         work = {"pods": self._pods.run, "quotas": self._quotas.run, "networks": self._networks.run, "trial": self._trial.run}
-        self._tasks = [asyncio.create_task(kept_up(f"cluster's {name}", run)) for name, run in work.items()]
+        for name, run in work.items():
+            self._tasks.start(kept_up(f"cluster's {name}", run))
         await self.agent.start()
 
     async def close(self) -> None:
         await self.agent.close()
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await self._tasks.close()
 
     async def _beat(self) -> None:
         """A node that keeps restarting before it has read the chain ends no replica, so its guard has to."""

@@ -7,6 +7,7 @@ be dialled does so, within the limits of :mod:`veil.services.meeting`.
 import asyncio
 import logging
 
+from veil.bounded_dict import BoundedDict
 from veil.errors import VeilError
 from veil.identity import peer_id_text
 from veil.mesh.ports import PeerState
@@ -53,7 +54,7 @@ class Calling:
         self._clock = member.clock
         self._reachability = reachability
         self._carrier = carrier
-        self._tokens: dict[PeerId, dict[PeerId, tuple[bytes, float]]] = {}
+        self._tokens: dict[PeerId, BoundedDict[PeerId, tuple[bytes, float]]] = {}
         """Tokens and when to renew them, by seeker and then by waiter, the oldest first."""
         self._agreed_places: dict[PeerId, tuple[MeetingPlace, float]] = {}
         self._meetings = {
@@ -149,11 +150,9 @@ class Calling:
         port, now_s = self._carrier.port if self._carrier is not None else 0, self._clock.now_s()
         if port in (0, DIALS_OUT):
             return ()
-        tokens = self._tokens.setdefault(seeker, {})
+        tokens = self._tokens.setdefault(seeker, BoundedDict(TOKENS_MAX))
         while tokens and next(iter(tokens.values()))[1] <= now_s:
             del tokens[next(iter(tokens))]
         if waiter not in tokens:
-            if len(tokens) >= TOKENS_MAX:
-                del tokens[next(iter(tokens))]
             tokens[waiter] = make_token(self._identity, self._cluster, (seeker, waiter), now_s), now_s + TOKEN_S / 2
         return (MeetingPlace(at=self._identity.peer_id, port=port, token=tokens[waiter][0]),)

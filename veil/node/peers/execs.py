@@ -18,6 +18,7 @@ import msgspec
 from veil.access.access import Access
 from veil.agent.ports import SessionSource
 from veil.client.answers import error_of_class
+from veil.concurrency.task_set import TaskSet
 from veil.errors import Forbidden, InvalidInput, LimitExceeded, NotFound, VeilError
 from veil.identity import Identity, peer_id_text
 from veil.mesh.ports import Mesh
@@ -97,7 +98,7 @@ class MeshExecs:
         self._random = random
         self._served: dict[bytes, _ServedSession] = {}
         self._slots = MemberSlots(SESSIONS_MAX, self._forget)
-        self._ending: set[asyncio.Task[None]] = set()
+        self._ending = TaskSet()
         for protocol, serve in (
             (OPEN, self._serve_open),
             (PORT, self._serve_port),
@@ -198,7 +199,7 @@ class MeshExecs:
         """Ends all sessions that are served."""
         for name in list(self._served):
             self._forget(name)
-        await asyncio.gather(*self._ending, return_exceptions=True)
+        await self._ending.wait()
 
     # what others ask
 
@@ -326,9 +327,7 @@ class MeshExecs:
         served.idle.cancel()
         if served.reading is not None:
             served.reading.cancel()
-        task = asyncio.get_running_loop().create_task(served.session.close())
-        self._ending.add(task)
-        task.add_done_callback(self._ending.discard)
+        self._ending.start(served.session.close(), name="close a session")
 
 
 def _decode_with_user(payload: bytes, kind: type[_Q]) -> tuple[_Q, str]:

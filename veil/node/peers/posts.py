@@ -13,6 +13,7 @@ from veil.api.server import bind_private
 from veil.ceremony.post.leftovers import clear_abandoned
 from veil.ceremony.post.local_socket import SOCKET, PostFrame, receive_frame, send_frame
 from veil.ceremony.post.shelf import KEPT_S, PostShelf
+from veil.concurrency.task_set import TaskSet
 from veil.errors import VeilError, WireInvalid
 from veil.mesh.budget import Buckets
 from veil.mesh.ports import Mesh
@@ -45,7 +46,7 @@ class MeshPosts:
         self._socket = directory / SOCKET
         self._rate_limits: Buckets[PeerId] = Buckets(SERVED_BYTES_PER_S, SERVED_BYTES_PER_S, READERS_MAX, clock.monotonic_s)
         self._server: asyncio.Server | None = None
-        self._commands: set[asyncio.Task[None]] = set()
+        self._commands = TaskSet()
         mesh.serve(POST, self._serve)
 
     async def listen(self) -> None:
@@ -58,9 +59,7 @@ class MeshPosts:
         self._server.close()
         self._server = None
         self._socket.unlink(missing_ok=True)
-        for task in self._commands:
-            task.cancel()
-        await asyncio.gather(*self._commands, return_exceptions=True)
+        await self._commands.close()
 
     async def sync(self) -> None:
         """Deletes what a ceremony has left behind."""
@@ -77,9 +76,7 @@ class MeshPosts:
         return encode(piece)
 
     def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        task = asyncio.create_task(self._serve_command(reader, writer), name="a ceremony's command")
-        self._commands.add(task)
-        task.add_done_callback(self._commands.discard)
+        task = self._commands.start(self._serve_command(reader, writer), name="a ceremony's command")
         task.add_done_callback(lambda _: writer.close())
 
     async def _serve_command(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -4,6 +4,7 @@ import asyncio
 from contextlib import suppress
 from itertools import chain
 
+from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import VeilError
 from veil.node.instances.replicas import object_of
 from veil.node.loop import Periodic
@@ -62,9 +63,7 @@ class PlacePoolsCapability(Capability):
         ]
 
     async def close(self) -> None:
-        for task in (tasks := [task for _, task in self._running.values()]):
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await cancel_and_wait(*(task for _, task in self._running.values()))
 
     def _on_unshown_report(self, key: ReplicaKey, status: InstanceStatus) -> None:
         if key.object_id in self._running:

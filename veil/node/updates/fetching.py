@@ -3,6 +3,7 @@
 import asyncio
 import logging
 
+from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import VeilError
 from veil.manifest.references import values_of
 from veil.node.homes.committee import CommitteeLink, alive_among
@@ -48,9 +49,7 @@ class UpdateFetcher:
             self._tasks[namespace] = asyncio.create_task(self._fetch_all(namespace), name="changed objects")
 
     async def close(self) -> None:
-        for task in self._tasks.values():
-            task.cancel()
-        await asyncio.gather(*self._tasks.values(), return_exceptions=True)
+        await cancel_and_wait(*self._tasks.values())
 
     def _homes(self, namespace: NamespaceId) -> list[PeerId]:
         homes = self._state.view.access.homes(namespace)
