@@ -9,18 +9,38 @@ from veil.node.homes.deposits import NameDeposits
 from veil.node.homes.further import FurtherHomes
 from veil.node.homes.keeper import NamesKeeper
 from veil.node.homes.keys import HomeKeys
-from veil.node.homes.listening import StartListening
 from veil.node.homes.standby import ask_committee
 from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts
 from veil.node.parts.circles import Duty
 from veil.node.peers.services import PERIOD_S
-from veil.types import NamespaceId
+from veil.types import Clock, NamespaceId
 from veil.wire.objects import namespace_id
 
 SYNC_S = 10.0
 LISTENING_S = 2.0
 SWEEP_S = 600.0
+LISTEN_MAX_S = 120.0
+"""After this time a node without its chain or its keys answers from what it knows, so that tickets do not run out."""
+
+
+class StartListening:
+    """Keeps a home node that has just started from naming replicas until all holders could report.
+
+    The holders may have changed while it was off. They report every ``renew_s``.
+    """
+
+    def __init__(self, clock: Clock, renew_s: float) -> None:
+        self._clock = clock
+        self._renew_s = renew_s
+        self._until_s = clock.monotonic_s() + LISTEN_MAX_S
+
+    def must_wait(self, *, can_admit: bool) -> bool:
+        """True while the node has to wait. ``can_admit``: its gate can check a new holder now."""
+        now_s = self._clock.monotonic_s()
+        if can_admit:
+            self._until_s = min(self._until_s, now_s + self._renew_s)
+        return now_s < self._until_s
 
 
 class HomesCapability(Capability):

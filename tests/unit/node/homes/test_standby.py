@@ -15,10 +15,10 @@ from tests.unit.node.world import HELLO, World
 from veil.errors import Forbidden
 from veil.identity import Identity
 from veil.mesh.ports import PeerState
+from veil.node.homes.capability import LISTEN_MAX_S, StartListening
 from veil.node.homes.committee import CommitteeLink, ShareHolders
 from veil.node.homes.deposits import NameDeposits
 from veil.node.homes.keeper import FOLDER, NamesKeeper
-from veil.node.homes.listening import LISTEN_MAX_S, StartListening
 from veil.node.homes.standby import ask_committee
 from veil.node.peers.services import PERIOD_S, RETURN_S
 from veil.services.carrier.incoming import Incoming
