@@ -13,6 +13,7 @@ import os
 import ssl
 
 from veil.identity import Identity
+from veil.processes import libc
 from veil.types import PeerId
 
 _ED25519 = "3005 06032b6570"
@@ -33,7 +34,7 @@ def server_context(identity: Identity) -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     pem = _pem("PRIVATE KEY", _PRIVATE_KEY + identity.seed.reveal()) + _pem("CERTIFICATE", certificate_of(identity))
-    file = os.memfd_create("key")
+    file = libc.memfd_create("key")
     try:
         os.write(file, pem)
         context.load_cert_chain(f"/proc/self/fd/{file}")  # ssl takes files only

@@ -21,6 +21,7 @@ from veil.errors import (
 )
 from veil.gitops.fetch.address import Remote, addresses_of
 from veil.gitops.fetch.redaction import redacted
+from veil.processes import libc
 
 PORT = 22
 CONNECT_TIMEOUT_S = 10
@@ -72,7 +73,7 @@ class Ssh:
         return ["ssh", "-F", "none", "-T", "-x", *arguments, *port, *user, "--", self._remote.host, command]
 
     def _file(self, name: str, content: bytes) -> str:
-        file = os.memfd_create(name)
+        file = libc.memfd_create(name)
         self._files.append(file)
         os.fchmod(file, 0o600)  # ssh refuses a key that others may read
         os.write(file, content)

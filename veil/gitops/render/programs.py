@@ -23,7 +23,7 @@ from typing import IO, Any
 from veil.confinement import jail, landlock
 from veil.errors import InvalidInput, LimitExceeded
 from veil.gitops.render.install import PINNED, pinned_path
-from veil.processes import subprocesses
+from veil.processes import libc, subprocesses
 
 WORK = "/work"
 """A program finds its files below this folder."""
@@ -103,7 +103,7 @@ class RenderPrograms:
         with self._root() as root:
             top = "" if self.has_namespaces else root
             plan = self._plan(command, files, calls, top) | {"root": root}
-            with os.fdopen(os.memfd_create("output"), "r+b") as output, os.fdopen(os.memfd_create("errors"), "r+b") as errors:
+            with os.fdopen(libc.memfd_create("output"), "r+b") as output, os.fdopen(libc.memfd_create("errors"), "r+b") as errors:
                 code = self._finished(name, plan, output, errors)
                 output.seek(0)
                 errors.seek(0)

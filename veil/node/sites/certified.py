@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from veil.errors import InvalidInput
+from veil.processes import libc
 from veil.types import Obj
 
 CERTIFICATE, KEY = "tls.crt", "tls.key"
@@ -57,7 +58,7 @@ def text_of(secret: Obj | None, name: str) -> str:
 @functools.lru_cache(maxsize=1024)
 def _load_error(pem: str) -> str:
     """Returns why OpenSSL cannot load the certificate, or nothing. In haproxy, a bad one would keep all sites from changing."""
-    file = os.memfd_create("certificate")
+    file = libc.memfd_create("certificate")
     try:
         os.write(file, pem.encode())
         ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(f"/proc/self/fd/{file}", password="")

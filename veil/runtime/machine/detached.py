@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from veil.errors import ContainerFailed
-from veil.processes import subprocesses
+from veil.processes import libc, subprocesses
 
 SPAWN_DEADLINE_S = 10.0
 _POLL_S = 0.002
@@ -42,7 +42,7 @@ class ProcessId:
         if fd is None:
             return False
         try:
-            signal.pidfd_send_signal(fd, number)
+            libc.pidfd_send_signal(fd, number)
         except ProcessLookupError:
             return False
         finally:
@@ -75,7 +75,7 @@ class ProcessId:
 
     def _pidfd(self) -> int | None:
         try:
-            fd = os.pidfd_open(self.pid)
+            fd = libc.pidfd_open(self.pid)
         except ProcessLookupError:
             return None
         if self.alive():

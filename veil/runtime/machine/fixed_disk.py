@@ -16,8 +16,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from veil.durable import sync_folder
-from veil.processes import subprocesses
-from veil.runtime.machine import libc
+from veil.processes import libc, subprocesses
 from veil.runtime.machine.programs import search_path
 
 MIB = 1 << 20

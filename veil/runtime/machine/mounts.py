@@ -5,7 +5,7 @@ import os
 from contextlib import suppress
 from pathlib import Path
 
-from veil.runtime.machine import libc
+from veil.processes import libc
 
 log = logging.getLogger(__name__)
 

@@ -18,8 +18,8 @@ from threading import Thread
 from typing import TypeVar
 
 from veil.errors import ContainerFailed
+from veil.processes import libc
 from veil.runtime.isolation import OPEN_TO_ALL_USERS
-from veil.runtime.machine import libc
 from veil.runtime.machine.mounts import bind
 from veil.runtime.machine.userns import any_namespace, process_inside
 

@@ -3,7 +3,7 @@
 import os
 from pathlib import Path
 
-from veil.runtime.machine import libc
+from veil.processes import libc
 
 _AT_FDCWD, _RENAME_EXCHANGE = -100, 2
 

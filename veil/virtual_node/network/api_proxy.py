@@ -5,13 +5,13 @@ and no dispute about a body's length can move the token into an object that the 
 """
 
 import asyncio
-import os
 import re
 import socket
 import ssl
 from pathlib import Path
 from urllib.parse import unquote
 
+from veil.processes import libc
 from veil.uplink.frames import BODY_MAX_BYTES
 from veil.uplink.sockets import until_one_ends
 from veil.virtual_node.network.link import DUMMY_TOKEN
@@ -51,7 +51,7 @@ def with_token(head: bytes, token: str) -> bytes | None:
 def serving_context(pem: str) -> ssl.SSLContext:
     """Returns a server's context for a key and its certificate, which stay in memory."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    with open(os.memfd_create("key"), "wb", buffering=0) as file:
+    with open(libc.memfd_create("key"), "wb", buffering=0) as file:
         file.write(pem.encode())
         context.load_cert_chain(f"/proc/self/fd/{file.fileno()}")
     return context

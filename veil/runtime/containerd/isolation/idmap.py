@@ -10,7 +10,7 @@ import errno
 import os
 from pathlib import Path
 
-from veil.runtime.machine import libc
+from veil.processes import libc
 from veil.runtime.machine.userns import any_namespace
 
 _OPEN_TREE, _MOVE_MOUNT, _MOUNT_SETATTR = 428, 429, 442
