@@ -14,6 +14,7 @@ SUITE := $(BIN)/python -m tests.suite
 FRESH = export SEED=$${SEED:-$$((RANDOM << 15 | RANDOM))}; echo "SEED=$$SEED";
 DEV_DIR ?= $(HOME)/.veil/dev
 RUNTIME ?= containerd
+ARCH ?= amd64
 
 ## Every day
 help: ## this list
@@ -77,6 +78,12 @@ site: .setup/mkdocs ## the manual as a web site with search, in dist/site; any w
 
 protobuf: ## write the table by which the API decodes Kubernetes' protobuf, and its examples (Go)
 	@cd packaging/protobuf && go run . $(CURDIR)/veil/manifest/fates/messages.json $(CURDIR)/tests/unit/api/kubernetes/protobuf_examples.json
+
+package: .setup/venv ## the .deb and the tar file, in dist/ (ARCH=arm64 for that processor; Go and micromamba)
+	@PYTHONPATH=packaging $(BIN)/python -m veil_package $(ARCH)
+
+package-offline: package .setup/offline-tools ## the .deb with all that it needs of Debian, in one folder of dist/ (DEBIAN=12 or 13; root)
+	@$(SUDO) packaging/veil_package/offline $(or $(DEBIAN),13) $(ARCH)
 
 image: setup .setup/image-tools ## Veil's image for Kubernetes, as an OCI layout in dist/image (BASE= an image of Debian 12; root)
 	@$(BIN)/veil gitops install

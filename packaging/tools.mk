@@ -64,7 +64,9 @@ NPM_INSTALL := npm install --no-save --ignore-scripts --no-fund --no-audit --log
 .setup/capture: tests/kubernetes/stories/tools.txt
 .setup/enforcer: bench/kubernetes/enforcer.txt | .setup/kube-router/bin/kube-router
 .setup/image-tools: packaging/image/tools.txt
-.setup/capture .setup/enforcer .setup/image-tools: | .setup
+.setup/nspawn: tests/organisations/debian.txt
+.setup/offline-tools: packaging/veil_package/tools.txt
+.setup/capture .setup/enforcer .setup/image-tools .setup/nspawn .setup/offline-tools: | .setup
 	@SUDO="$(SUDO)" packaging/install-debian $^
 	@touch $@
 

@@ -9,33 +9,22 @@ from pathlib import Path
 from typing import Literal
 
 from veil.durable import replace_file
-from veil.errors import ConfigInvalid, Conflict, Unavailable
+from veil.errors import ConfigInvalid, Conflict
+from veil.founding import units
 from veil.founding.answers import read_answers
 from veil.members_chain.programs.install import FOLDERS
-from veil.processes import subprocesses
 from veil.processes.child import OUTSIDE, environment
 from veil.runtime.machine.detached import read_record, spawn
 
 Service = Literal["chain", "node"]
 
-UNITS = Path("/etc/systemd/system")
-DEFAULT_DIRECTORY = Path("/var/lib/veil")
-_DEFAULT_PREFIX = "/opt/veil"
 _PRIVATE = (Path("/tmp"), Path("/var/tmp"))  # noqa: S108 - nothing is written there
-_UNITS_OF = {"chain": ("veil-chain",), "node": ("veil-node", "veil-containers")}
-
-
-def has_systemd() -> bool:
-    """True if systemd runs this machine, and its services would be in this command's network."""
-    try:
-        return Path("/run/systemd/system").is_dir() and Path("/proc/1/ns/net").samefile("/proc/self/ns/net")
-    except OSError:
-        return False
+_UNITS_OF = {"chain": (units.CHAIN_UNIT,), "node": (units.NODE_UNIT, units.CONTAINERS_UNIT)}
 
 
 @dataclass(frozen=True, slots=True)
 class SystemdServices:
-    """Installs the release's units for the node in ``directory``. It keeps units that are there: operators edit them."""
+    """Starts the package's units, or copies that name other paths. It keeps copies that are there: operators edit them."""
 
     directory: Path
 
@@ -47,27 +36,24 @@ class SystemdServices:
             if with_chain and (closed := _closed_to_chain(Path(path).resolve())):
                 raise ConfigInvalid(
                     f"the chain's service cannot read {path}, because {closed} is closed to it",
-                    hint=f"install Veil in {_DEFAULT_PREFIX} and use {DEFAULT_DIRECTORY}, or give --no-systemd",
+                    hint=f"install Veil in {units.PREFIX} and use {units.DEFAULT_DIRECTORY}, or give --no-systemd",
                 )
-        for unit in sorted(UNITS.glob("veil-*.service")):
-            if (named := re.search(r"^Exec.* --dir (\S+)", unit.read_text(), re.M)) and named[1] != str(self.directory):
-                raise Conflict(f"{unit} runs the node in {named[1]}", hint="a machine has one node: name that --dir")
+        for unit in units.ALL_UNITS:
+            if (directory := _taken_by(unit)) not in (None, self.directory):
+                raise Conflict(f"{unit} runs the node in {directory}", hint="a machine has one node: name that --dir")
 
     async def start(self, service: Service) -> None:
         """Starts it, now and at every boot. Raises Unavailable, OSError."""
-        for name in _UNITS_OF[service]:
-            if not (unit := UNITS / f"{name}.service").exists():
-                replace_file(unit, self._text_of(unit.name).encode())
-                unit.chmod(0o644)
-        for command in (["daemon-reload"], ["enable", "--now", f"veil-{service}"]):
-            if (ran := subprocesses.run(["systemctl", *command], capture_output=True, text=True)).returncode:
-                raise Unavailable(f"systemctl {command[0]} failed: {ran.stderr.strip()}", hint=self.log_hint(service))
+        for unit in _UNITS_OF[service]:
+            if not (copy := units.COPIES / unit).exists() and (text := self._text_of(unit)) != _packaged_text(unit):
+                replace_file(copy, text.encode())
+                copy.chmod(0o644)
+        units.systemctl("daemon-reload")
+        units.systemctl("enable", "--now", f"veil-{service}")
 
     def _text_of(self, unit: str) -> str:
-        shipped = Path(_prefix(), "lib/systemd/system", unit).read_text()
-        paths = {_DEFAULT_PREFIX: _prefix(), str(DEFAULT_DIRECTORY): str(self.directory)}
-        text = re.sub("|".join(paths), lambda found: paths[found[0]], shipped)
-        folders = os.environ.get(FOLDERS) if unit == "veil-chain.service" else ""
+        text = units.with_paths(Path(_prefix(), units.SHIPPED, unit).read_text(), Path(_prefix()), self.directory)
+        folders = os.environ.get(FOLDERS) if unit == units.CHAIN_UNIT else ""
         return text.replace("[Service]\n", f"[Service]\nEnvironment={FOLDERS}={folders}\n") if folders else text
 
     def log_hint(self, service: Service) -> str:
@@ -96,6 +82,17 @@ class DetachedServices:
 
     def log_hint(self, service: Service) -> str:
         return f"see {self.directory / service}.log"
+
+
+def _taken_by(unit: str) -> Path | None:
+    """Returns the directory of the node that has the unit. A packaged unit is free until it is in use."""
+    if (copy := units.COPIES / unit).exists():
+        return units.directory_in(copy.read_text())
+    return units.unit_directory(unit) if _packaged_text(unit) and units.is_in_use(unit) else None
+
+
+def _packaged_text(unit: str) -> str:
+    return next(((folder / unit).read_text() for folder in units.PACKAGED if (folder / unit).exists()), "")
 
 
 def _closed_to_chain(path: Path) -> Path | None:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import psutil
 
-from veil.founding.services import DEFAULT_DIRECTORY
+from veil.founding.units import DEFAULT_DIRECTORY
 from veil.runtime.machine.detached import ProcessId, identify
 
 NODE, CHAIN, FOUND, JOIN = _COMMANDS = "node run", "chain run", "found", "join"

@@ -7,6 +7,7 @@ import asyncio
 import logging
 import re
 import shutil
+import sys
 import tempfile
 from pathlib import Path
 
@@ -25,6 +26,7 @@ RUN_MAX_S = 60.0
 """How long one run may take. It needs a fraction of a second on an idle machine."""
 
 WORDS_MAX_CHARS = 300
+PACKAGED = Path(sys.prefix, "libexec", "veil", "cosign")
 INSTALL = f"install cosign {'.'.join(map(str, LEAST_VERSION))} or later in the node's PATH"
 
 _NO_AUTHORITIES = b'{"mediaType":"application/vnd.dev.sigstore.trustedroot+json;version=0.1"}'
@@ -32,16 +34,17 @@ _NO_AUTHORITIES = b'{"mediaType":"application/vnd.dev.sigstore.trustedroot+json;
 
 
 class Cosign:
-    """Runs the cosign that is in ``path``, a list of folders; by default the node's PATH."""
+    """Runs the cosign that is in ``path``, a list of folders; by default the package's, or else that in the node's PATH."""
 
     def __init__(self, path: str | None = None) -> None:
         self._path = path
+        self._name = str(PACKAGED) if path is None and PACKAGED.exists() else "cosign"
         self._fit: str | None = None
         """The program whose version was found new enough."""
 
     async def problem(self) -> str:
         """Returns why this node cannot verify signatures; empty if it can."""
-        if (program := shutil.which("cosign", path=self._path)) is None:
+        if (program := shutil.which(self._name, path=self._path)) is None:
             return "cosign is not installed"
         if program != self._fit:
             try:

@@ -14,8 +14,8 @@ async def test_units_name_this_installation_and_keep_an_operators_edits(tmp_path
     (tmp_path / "lib/systemd").mkdir(parents=True)
     (tmp_path / "lib/systemd/system").symlink_to(Path(__file__).parents[3] / "packaging/systemd")
     monkeypatch.setattr(services, "_prefix", lambda: str(tmp_path))
-    monkeypatch.setattr(services, "UNITS", units := tmp_path / "units")
-    monkeypatch.setattr(services.subprocesses, "run", systemctl := Mock(return_value=Mock(returncode=0)))
+    monkeypatch.setattr("veil.founding.units.COPIES", units := tmp_path / "units")
+    monkeypatch.setattr("veil.processes.subprocesses.run", systemctl := Mock(return_value=Mock(returncode=0)))
     monkeypatch.setenv("VEIL_CHAIN_PROGRAMS", "/opt/veil/chain")
     own = SystemdServices(Path("/srv/node"))
     for service in ("chain", "node"):

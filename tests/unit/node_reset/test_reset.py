@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 
 from tests.unit.node_reset.commands import make_node, reset
-from veil.node_reset import services
 from veil.node_reset.footprint import find_footprint
 
 pytestmark = pytest.mark.long(in_ci=True)
@@ -79,7 +78,7 @@ def test_services_stop_in_order_however_they_name_the_directory(start: Start, tm
 def test_only_this_directorys_units_stop(named: str, units: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (defaults := tmp_path / "defaults").write_text("VEIL_NODE_NAME=given\n")
     shown = {
-        "--property=ExecStart,ExecStop": f"{{ path=/veil ; argv[]=/veil node run --dir {tmp_path / named} ; pid=0 }}\n",
+        "--property=ExecStart,ExecStop": f"ExecStart={{ path=/veil ; argv[]=/veil node run --dir {tmp_path / named} ; pid=0 }}\n",
         "--property=EnvironmentFiles": f"{defaults} (ignore_errors=yes)\n",
     }
     changes = []
@@ -89,8 +88,8 @@ def test_only_this_directorys_units_stop(named: str, units: list[str], tmp_path:
             changes.append(words)
         return shown.get(words[-2], "")
 
-    monkeypatch.setattr(services, "has_systemd", lambda: True)
-    monkeypatch.setattr(services, "_systemctl", systemctl)
+    monkeypatch.setattr("veil.founding.units.has_systemd", lambda: True)
+    monkeypatch.setattr("veil.founding.units.systemctl", systemctl)
     assert find_footprint(make_node(tmp_path / "a")).settings.name == ("given" if units else "clinic")
     assert reset(tmp_path / "a", "--yes").exit_code == 0
     assert changes == [(verb, f"veil-{unit}") for unit in units for verb in ("disable", "stop")]

@@ -6,7 +6,7 @@ import re
 LEAST = (6, 3)
 """From this version on, Linux maps the IDs of a tmpfs."""
 
-_PACKAGES = {("debian", "12"): "linux-image-6.12-amd64", ("ubuntu", "22.04"): "linux-generic-hwe-22.04"}
+_PACKAGES = {("debian", "12"): "linux-image-6.12-{processor}", ("ubuntu", "22.04"): "linux-generic-hwe-22.04"}
 
 
 def kernel_advice() -> str:
@@ -18,5 +18,6 @@ def kernel_advice() -> str:
     except OSError:
         system = {}
     package = _PACKAGES.get((system.get("ID", ""), system.get("VERSION_ID", "")))
-    how = f" (`apt install {package}`)" if package else ""
+    processor = "arm64" if platform.machine() == "aarch64" else "amd64"
+    how = f" (`apt install {package.format(processor=processor)}`)" if package else ""
     return f"install Linux {LEAST[0]}.{LEAST[1]} or later{how} and reboot"

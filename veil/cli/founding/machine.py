@@ -37,7 +37,8 @@ from veil.fhe.evaluation import installed
 from veil.founding import reception
 from veil.founding.answers import FILE, OperatorAnswers, key_file, write_answers
 from veil.founding.invitation import CheckpointLine
-from veil.founding.services import DetachedServices, SystemdServices, has_systemd
+from veil.founding.services import DetachedServices, SystemdServices
+from veil.founding.units import has_systemd
 from veil.homes.automatic import AUTOMATIC, LABEL
 from veil.identity import Identity
 from veil.lending.stored import FILE as TERMS_FILE

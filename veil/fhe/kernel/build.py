@@ -29,9 +29,9 @@ OPTIONS = (
 
 
 @functools.cache
-def folder() -> Path:
-    """Returns where this release's kernel is once it is compiled."""
-    hasher = hashlib.sha256(repr((OPTIONS, instruction_sets.of_architecture())).encode())
+def folder(machine: str = "") -> Path:
+    """Returns where this release's kernel is once it is compiled for an architecture, by default this machine's."""
+    hasher = hashlib.sha256(repr((OPTIONS, instruction_sets.of_architecture(machine))).encode())
     for source in sorted(SOURCES.glob("*.[ch]")):
         hasher.update(source.read_bytes())
     return Path(sys.prefix, "libexec", "veil", f"kernel-{hasher.hexdigest()[:12]}")

@@ -21,9 +21,9 @@ AVX2 = InstructionSet("AVX2", "x86_64", ("AVX2", "FMA3"), ("-mfma", "-mavx2", "-
 NEON = InstructionSet("NEON", "aarch64", ("ASIMD",), ())
 
 
-def of_architecture() -> list[InstructionSet]:
-    """Returns the sets of this machine's architecture, the fastest first. An installation may move to another processor."""
-    return [candidate for candidate in (AVX512, AVX2, NEON) if candidate.machine == platform.machine()]
+def of_architecture(machine: str = "") -> list[InstructionSet]:
+    """Returns the sets of an architecture, by default this machine's, the fastest first."""
+    return [candidate for candidate in (AVX512, AVX2, NEON) if candidate.machine == (machine or platform.machine())]
 
 
 def of_processor() -> list[InstructionSet]:

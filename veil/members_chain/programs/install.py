@@ -36,12 +36,13 @@ FOLDERS = "VEIL_CHAIN_PROGRAMS"
 GO_HINT = f"install Go 1.25 or later (https://go.dev/doc/install), or name a folder with both programs in {FOLDERS}"
 
 
-def _installed(name: str) -> Path:
+def pinned_path(name: str) -> Path:
+    """Returns where the program is once it is installed."""
     return Path(sys.prefix) / "libexec" / "veil" / f"{name}-{PINNED[name].version}" / name
 
 
 def _find(name: str) -> str | None:
-    folders = [*filter(None, os.environ.get(FOLDERS, "").split(os.pathsep)), str(_installed(name).parent)]
+    folders = [*filter(None, os.environ.get(FOLDERS, "").split(os.pathsep)), str(pinned_path(name).parent)]
     return shutil.which(name, path=os.pathsep.join(map(os.path.abspath, folders)))
 
 
@@ -50,7 +51,7 @@ def program(name: str) -> str:
 
     After an update of Veil, the version that was installed last runs until the pinned one is built: a reboot may come first.
     """
-    installed = map(str, _installed(name).parents[1].glob(f"{name}-v*/{name}"))
+    installed = map(str, pinned_path(name).parents[1].glob(f"{name}-v*/{name}"))
     if (found := _find(name) or max(installed, key=os.path.getmtime, default=None)) is None:
         raise ConfigInvalid(f"{name} {PINNED[name].version} is not installed", hint="run `veil chain install`")
     return found
@@ -67,7 +68,7 @@ def install_programs(note: Callable[[str], None] = lambda text: None) -> None:
             raise ConfigInvalid(f"Go is not installed, and it builds {name}", hint=GO_HINT)
         note(f"building {name} {PINNED[name].version}, which takes some minutes")
         try:
-            _build(name, _installed(name))
+            _build(name, pinned_path(name))
         except OSError as error:
             raise ConfigInvalid(f"{name} cannot be installed: {error}", hint="run this as the user who installed Veil") from error
 

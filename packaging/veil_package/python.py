@@ -1,0 +1,94 @@
+"""Makes the package's Python: the interpreter, the libraries of requirements.txt, and Concrete's library."""
+
+import re
+import tempfile
+from importlib.metadata import Distribution
+from pathlib import Path
+
+from veil.fhe.evaluation import installed
+from veil.founding.units import PREFIX
+from veil_package import conda
+from veil_package.build import AMD64, CHECKOUT, GLIBC_MINOR, SITE_PACKAGES, Build, delete, link_into, place_in_package, run
+from veil_package.materials import DOCUMENTS, Component, licence_files, record
+
+_KEPT = ("bin/python", "bin/python3", "bin/python3.11", "lib/lib*.so.*", "lib/ossl-modules", "lib/python3.11", str(DOCUMENTS))
+_UNUSED_MODULES = ("config-*", "curses", "ensurepip", "idlelib", "lib2to3", "test", "tkinter", "turtledemo", "venv")
+_UNUSED_EXTENSIONS = ("_crypt", "_curses", "_test", "_tkinter", "nis", "readline")
+
+
+def node_requirements() -> str:
+    """Returns requirements.txt without what only tests and benchmarks need."""
+    left_out = (CHECKOUT / "packaging/image/left-out.txt").read_text().splitlines()
+    entries = re.split(r"\n(?=\S)", (CHECKOUT / "requirements.txt").read_text())
+    return "\n".join(entry for entry in entries if entry.partition("==")[0] not in left_out)
+
+
+def python_with_libraries(build: Build) -> Path:
+    """Returns a folder with this part of the package."""
+    requirements, name = node_requirements(), build.architecture.name
+
+    def make(folder: Path) -> None:
+        _add_interpreter(build, folder)
+        _install(build, requirements, folder / SITE_PACKAGES, folder)
+        # Scripts name the building machine's Python, and RECORD has their hashes.
+        delete(folder / SITE_PACKAGES, "bin", "*.dist-info/RECORD", "numpy/**/tests", "Crypto/SelfTest")
+        if build.architecture is AMD64:
+            _add_concrete(build, folder)
+        compile_bytecode(build, folder, SITE_PACKAGES.parent)
+
+    pins = [conda.read_pins(pins) for pins in ("tools", f"compiler-{name}", f"python-{name}")]
+    return build.part(f"libraries-{name}", make, requirements, installed.CONCRETE_PACKAGE.read_text(), pins)
+
+
+def compile_bytecode(build: Build, tree: Path, folder: Path) -> None:
+    """Compiles in one process, because the bytes of a file depend on what the process has compiled before."""
+    options = ("-q", "--invalidation-mode", "checked-hash", "-d", PREFIX / folder)
+    run(conda.tool(build, "python"), "-m", "compileall", *options, folder, cwd=tree)
+
+
+def _add_interpreter(build: Build, tree: Path) -> None:
+    source = conda.packaged_python(build)
+    for pattern in _KEPT:
+        for path in source.glob(pattern):
+            link_into(path, tree / path.relative_to(source))
+    delete(tree / "lib", "libpython*", "libgmpxx*", "**/__pycache__")
+    delete(tree / SITE_PACKAGES.parent, *_UNUSED_MODULES, *(f"lib-dynload/{name}*" for name in _UNUSED_EXTENSIONS))
+    (tree / "pyvenv.cfg").write_text("include-system-site-packages = false\n")  # keeps out what a user has in ~/.local
+    (tree / "share/zoneinfo").symlink_to("/usr/share/zoneinfo")
+
+
+def _add_concrete(build: Build, tree: Path) -> None:
+    with tempfile.TemporaryDirectory(dir=build.cache) as scratch:
+        _install(build, installed.CONCRETE_PACKAGE.read_text(), Path(scratch), tree)
+        home = tree / place_in_package(installed.concrete_home())
+        link_into(Path(scratch, installed.CONCRETE_FOLDER), home / installed.CONCRETE_FOLDER)
+
+
+def _install(build: Build, requirements: str, target: Path, tree: Path) -> None:
+    """Installs into ``target``, and records in ``tree`` what that was."""
+    tags = [*(f"manylinux_2_{minor}" for minor in range(GLIBC_MINOR, 16, -1)), "manylinux2014"]
+    with tempfile.NamedTemporaryFile("w") as file:
+        print(requirements, file=file, flush=True)
+        run(
+            *(conda.tool(build, "python"), "-m", "pip", "install", "--disable-pip-version-check", "--no-cache-dir"),
+            *("--require-hashes", "--no-deps", "--no-build-isolation", "--no-compile", "--target", target, "-r", file.name),
+            *(f"--platform={tag}_{build.architecture.machine}" for tag in tags),
+            env=_compiler_settings(build),
+        )
+    for folder in target.glob("*.dist-info"):
+        metadata = Distribution.at(folder).metadata
+        licence = (metadata["License-Expression"] or metadata["License"] or "").strip().partition("\n")[0]
+        component = Component("pypi", metadata["Name"].lower().replace("_", "-"), metadata["Version"], licence)
+        record(tree, component, folder, licence_files(folder.rglob("*")))
+
+
+def _compiler_settings(build: Build) -> dict[str, str]:
+    """Returns the variables with which setuptools compiles fastecdsa, which has no wheel, for the package's Python."""
+    gcc, python, machine = conda.compiler(build), conda.packaged_python(build), build.architecture.machine
+    return {
+        "CC": str(gcc),
+        "CFLAGS": f"-O2 -DNDEBUG -I{python}/include -I{python}/include/python3.11",
+        "LDSHARED": f"{gcc} -shared -s -L{python}/lib -Wl,-rpath,$ORIGIN/../../..",
+        "SETUPTOOLS_EXT_SUFFIX": f".cpython-311-{machine}-linux-gnu.so",
+        "_PYTHON_HOST_PLATFORM": f"linux-{machine}",
+    }

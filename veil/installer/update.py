@@ -1,0 +1,95 @@
+"""Installs a release, also over an older one whose services run."""
+
+from collections.abc import Sequence
+from pathlib import Path
+
+from veil import __version__
+from veil.cli.output import print_warning
+from veil.dev.steps import Steps
+from veil.durable import replace_file
+from veil.errors import Conflict, VeilError
+from veil.founding import units
+from veil.installer.files import Installation
+from veil.installer.services import Service, runs_from
+from veil.installer.unit_edits import carry_edits
+from veil.wire.compatibility import release_of
+
+
+def update(installation: Installation, source: Path, services: Sequence[Service], *, from_deb: bool) -> None:
+    """Returns when ``services`` work on the release in ``source``. It can run again. Raises VeilError, OSError."""
+    steps = Steps()
+    with steps.step(f"Veil {__version__} accepts this machine's configuration"):
+        _check(installation, services)
+    faults_before = {service: service.faults() for service in services}
+    try:
+        with steps.step(f"it is installed in {installation.prefix}"):
+            installation.stage(source, may_link=from_deb)
+            plain_copies = _update_unit_copies(installation, source)
+            # The chain stops first: its validator takes a while to withdraw, and the node has to be back within a lease.
+            for service in services:
+                units.systemctl("stop", service.unit)
+            installation.switch()
+            if from_deb:
+                installation.remove_local_files()
+            else:
+                installation.add_local_files()
+            _remove_unit_copies(plain_copies)
+    finally:
+        if units.has_systemd():
+            units.systemctl("daemon-reload")
+        for service in services:
+            units.systemctl("start", service.unit)
+        installation.clean()
+    for service in services:
+        with steps.step(f"{service.unit} is back"):
+            service.wait_until_back(faults_before[service])
+
+
+def _check(installation: Installation, services: Sequence[Service]) -> None:
+    if release_of(installation.version) > release_of(__version__):
+        raise Conflict(
+            f"Veil {installation.version} is installed, and {__version__} cannot open what that has stored",
+            hint=f"install the package of {installation.version} again",
+        )
+    for service in services:
+        if not runs_from(service, installation.prefix):
+            raise Conflict(
+                f"{service.unit} runs a Veil outside {installation.prefix}, which the package cannot update",
+                hint=f"name {installation.prefix} in {units.COPIES}/veil-*, run `systemctl daemon-reload`, and install again",
+            )
+        if installation.holds(service.directory):
+            raise Conflict(
+                f"the node's directory {service.directory} is among Veil's programs, which the package replaces",
+                hint=f"move it to {units.DEFAULT_DIRECTORY}, and install again",
+            )
+        try:
+            service.check_settings()
+        except VeilError as error:
+            error.hint = f"{error.hint or 'mend that'}. Then install again; until then, the old release goes on"
+            raise
+
+
+def _update_unit_copies(installation: Installation, source: Path) -> list[Path]:
+    """Brings the copies of units up to the new release, and returns those that then equal the package's."""
+    plain_copies = []
+    for unit in units.ALL_UNITS:
+        copy, old, new = units.COPIES / unit, installation.prefix / units.SHIPPED / unit, source / units.SHIPPED / unit
+        if copy.is_symlink() or not copy.exists():
+            continue
+        if not old.exists():
+            print_warning(f"{copy} stays as it is, and replaces the package's unit: compare it with {old}")
+            continue
+        directory = units.directory_in(copy.read_text()) or units.DEFAULT_DIRECTORY
+        old_text, new_text = (units.with_paths(path.read_text(), units.PREFIX, directory) for path in (old, new))
+        replace_file(copy, carry_edits(old_text, copy.read_text(), new_text).encode())
+        copy.chmod(0o644)
+        if copy.read_text() == new.read_text():
+            plain_copies.append(copy)
+    return plain_copies
+
+
+def _remove_unit_copies(copies: Sequence[Path]) -> None:
+    for copy in copies:
+        copy.unlink()
+        if any(link.name == copy.name for link in units.COPIES.glob("*.wants/*")):
+            units.systemctl("reenable", "--no-reload", copy.name)
