@@ -85,8 +85,14 @@ test-programs: setup $(PROGRAMS) .setup/stern/bin/stern .setup/minio/bin/minio #
 test-organisations: setup ## by the manual alone: three machines found a cluster, hold joint ceremonies, and all that follows (up to half an hour; root)
 	@$(PYTEST) -s tests/organisations/test_organisations.py
 
-test-founding: setup $(GETH) $(COMETBFT) ## by the manual's page alone: three organisations found a cluster, add a witness and a fourth, and expel one (a quarter of an hour; root)
-	@VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" $(PYTEST) -s tests/organisations/test_founding.py
+test-package: setup package-offline .setup/nspawn ## two builds are equal; fresh Debian machines without internet install, found, update and remove, also over 0.8.0 (half an hour; root)
+	@packaging/veil_package/offline 12 amd64
+	@$(BIN)/python -m tests.package.systems 13 12-with-0.8.0
+	@$(PYTEST) -s tests/package
+
+test-founding: setup package-offline .setup/nspawn ## by the manual alone: three organisations install the package, found a cluster, add a witness and a fourth, and expel one (a quarter of an hour; root)
+	@$(BIN)/python -m tests.package.systems 13
+	@$(PYTEST) -s tests/organisations/test_founding.py
 
 test-founded: setup $(GETH) $(COMETBFT) ## `veil dev up --founded` on the members' chain: the manual's examples, one machine off, a power cut (a quarter of an hour; root)
 	@VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" VEIL_TEST_CLUSTER=members \
@@ -95,8 +101,7 @@ test-founded: setup $(GETH) $(COMETBFT) ## `veil dev up --founded` on the member
 test-year: setup $(GETH) $(COMETBFT) ## a founded cluster's first year under load: outages, a full disk, a move, a restore, an update (over an hour; CHAPTERS=, MINUTES= of the long outage; root)
 	@VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" $(PYTEST) -s tests/year
 
-test-growing: setup $(GETH) $(COMETBFT) ## two founders, one of them under systemd, grow to four, and place with the keys of each size (an hour; root)
-	@SUDO="$(SUDO)" packaging/install-debian tests/organisations/debian.txt
+test-growing: setup .setup/nspawn $(GETH) $(COMETBFT) ## two founders, one of them under systemd, grow to four, and place with the keys of each size (an hour; root)
 	@VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" $(PYTEST) -s tests/organisations/test_growing.py
 
 test-console: setup .setup/browser ## each action of the console, in Chromium, on a real cluster's containers and data (five minutes; root)
@@ -112,7 +117,7 @@ test-upgrade: setup ## a cluster of each released version, opened and gone on wi
 test-side-by-side: setup ## nodes of the last release beside present ones, in each order of updates (ten minutes; RELEASE= an earlier one)
 	@VEIL_TEST_SIDE_BY_SIDE=yes $(PYTEST) tests/upgrade/test_side_by_side.py
 
-test-machine: setup ## Veil under systemd in a Debian guest (half an hour when emulated, on an idle machine; DEBIAN=12 or 13; root)
+test-machine: setup package ## Veil under systemd in a Debian guest (half an hour when emulated, on an idle machine; DEBIAN=12 or 13; root)
 	@SUDO="$(SUDO)" packaging/install-debian tests/machine/tools.txt
 	@$(BIN)/python -m tests.machine.disk
 	@unshare --net $(PYTEST) -s tests/machine

@@ -1,6 +1,6 @@
 """All tests share one guest, and leave it running. The report of a failed one has the end of the guest's journal.
 
-`make test-machine` installs the wheel on Debian 12 (or ``DEBIAN=13``) by the manual's commands, boots that disk in QEMU, and
+`make test-machine` installs the package on Debian 12 (or ``DEBIAN=13``) by the manual's commands, boots that disk in QEMU, and
 joins it to a cluster whose committee runs on the host. Both live in a network namespace without a way out. The tests cover
 limits, a share, AppArmor, backups, sites, Git, NFS, an update, full and late disks, Docker with ufw, a power cut and a shutdown.
 
@@ -21,7 +21,7 @@ from tests.machine.programs import DIARY, ready
 from veil.dev.down import down
 from veil.dev.steps import Steps
 
-VERSIONS = "uname -r; python3 -V; dpkg-query -W base-files systemd apparmor containerd runc"
+VERSIONS = "uname -r; dpkg-query -W veil base-files systemd apparmor containerd runc"
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:

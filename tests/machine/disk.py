@@ -1,4 +1,4 @@
-"""Builds the guest's disk: a Debian server, on which the manual's commands have installed this checkout's wheel.
+"""Builds the guest's disk: a Debian server, on which the manual's commands have installed this checkout's package.
 
 The commands run in a chroot, because they download and the guest cannot. Debian's part is kept for the next run.
 ``python -m tests.machine.disk`` builds the system that ``DEBIAN`` names.
@@ -7,21 +7,16 @@ The commands run in a chroot, because they download and the guest cannot. Debian
 import hashlib
 import os
 import shutil
-import ssl
 import subprocess
-import sys
-from pathlib import Path
 
 from tests.organisations.pages import blocks
+from tests.package.systems import CHECKOUT, DEB, SUITES, run_online
 
-CHECKOUT = Path(__file__).parents[2]
-SUITES = {"12": "bookworm", "13": "trixie"}
 DEBIAN = os.environ.get("DEBIAN") or "12"
 HOME = CHECKOUT / ".setup" / "machine" / DEBIAN
 ROOT, DISK, KEY = HOME / "root", HOME / "disk.img", HOME / "key"
 
 HOST, GUEST = "192.168.77.1", "192.168.77.2"
-WHEELS = "/root/wheels"
 
 SERVER = "systemd systemd-sysv systemd-resolved dbus udev linux-image-amd64 apparmor openssh-server ca-certificates e2fsprogs"
 """What Debian's installer puts on a server."""
@@ -49,22 +44,10 @@ EARLY_MODULES = "virtio_pci virtio_blk crc32c_generic ext4"
 
 
 def typed(page: str, heading: str) -> str:
-    """Returns the commands below a heading of a how-to, with the wheel in place of the repository."""
+    """Returns the commands below a heading of a how-to."""
     found = [block.text for block in blocks(f"how-to/{page}.md") if block.heading == heading]
     assert found, f"{page}.md has no commands below {heading!r}"
-    return "".join(found).replace("git+URL@RELEASE", f"{WHEELS}/veil-*.whl")
-
-
-def inside(script: str) -> None:
-    """Runs ``script`` in the guest's files, with this machine's network, authorities and package index."""
-    passed = {name: value for name, value in os.environ.items() if name.lower().endswith(("_proxy", "_index_url"))}
-    own = {"PATH": "/usr/local/bin:/usr/sbin:/usr/bin", "HOME": "/root", "DEBIAN_FRONTEND": "noninteractive"}
-    trusted = dict.fromkeys(("PIP_CERT", "SSL_CERT_FILE"), "/tmp/authorities.pem")
-    apart = ["unshare", "--pid", "--fork", "--mount-proc", f"--root={ROOT}"]
-    with (HOME / "build.log").open("a") as log:
-        done = subprocess.run([*apart, "bash", "-exc", script], env=passed | own | trusted, stdout=log, stderr=log, check=False)
-    if done.returncode:
-        sys.exit(f"a command failed in the guest's files: see {log.name}")
+    return "".join(found)
 
 
 def bootstrap() -> None:
@@ -85,20 +68,15 @@ def bootstrap() -> None:
 
 
 def install() -> None:
-    """Installs Veil without the evaluator: the guest is in no committee."""
     print("==> Veil in it, by the manual", flush=True)
-    (ROOT / "etc/resolv.conf").unlink()
-    for name in ("etc/resolv.conf", "etc/hosts"):
-        shutil.copy(f"/{name}", ROOT / name)
-    shutil.copy(ssl.get_default_verify_paths().cafile, ROOT / "tmp/authorities.pem")
-    inside(f"rm -rf /opt/veil /usr/local/bin/veil {WHEELS}; apt-get update")
-    wheel = [sys.executable, "-m", "pip", "wheel", "--quiet", "--no-deps", "--no-build-isolation"]
-    subprocess.run([*wheel, "--wheel-dir", f"{ROOT}{WHEELS}", CHECKOUT], check=True)
-    inside(typed("run-a-node", "Install").replace("veil evaluator install", "true"))
+    shutil.copy(DEB, ROOT / "root/veil.deb")
+    run_online(ROOT, "dpkg --purge veil; apt-get update; cd\n" + typed("install", "Install"))
 
 
 def finish() -> None:
-    inside(f"""
+    run_online(
+        ROOT,
+        f"""
         systemctl enable systemd-networkd systemd-resolved
         systemctl mask apt-daily.timer apt-daily-upgrade.timer
         systemctl disable haproxy
@@ -106,7 +84,8 @@ def finish() -> None:
         apt-get install --download-only --no-install-recommends {LATER}
         ln -sf ../run/systemd/resolve/stub-resolv.conf /etc/resolv.conf
         mkdir -p /root/.ssh
-    """)
+    """,
+    )
     for name, text in {**FILES, "root/.ssh/authorized_keys": KEY.with_suffix(".pub").read_text()}.items():
         (ROOT / name).write_text(text)
     DISK.unlink(missing_ok=True)

@@ -4,9 +4,10 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.machine.disk import LATER, WHEELS, typed
+from tests.machine.disk import LATER, typed
 from tests.machine.member import CLAIMS, Member, soon
 from tests.machine.programs import container, deployment, notes, pid_of, running
+from tests.package.systems import OLDER
 
 
 @pytest.fixture(autouse=True)
@@ -51,15 +52,7 @@ def test_the_firewall_is_back_after_its_rules_were_flushed(member: Member) -> No
 
 
 def test_an_update_by_the_manual_replaces_the_node_alone(member: Member) -> None:
-    """The installed copy is given an earlier version, so that pip replaces each of its files."""
-    member.guest.run("""
-        cd /opt/veil/lib/python3*/site-packages; present=$(echo veil-*.dist-info)
-        sed -i "s/^Version: .*/Version: 0.1/; s/^$present/veil-0.1.dist-info/" $present/METADATA $present/RECORD
-        mv $present veil-0.1.dist-info
-    """)
-    update = typed("look-after-a-node", "Update it").replace("veil evaluator install", "true")
-    update = update.replace("veil chain install && systemctl restart veil-chain", "true")  # its chain is anvil
-    assert "Successfully uninstalled veil-0.1" in member.guest.run(f"export PIP_NO_INDEX=1 PIP_FIND_LINKS={WHEELS}\n{update}")
+    assert "veil-node.service is back" in member.guest.run(f"{OLDER}; exec 2>&1\n{typed('install', 'Update')}")
 
 
 def test_the_node_reports_full_disks_and_works_again_when_they_have_room(member: Member) -> None:

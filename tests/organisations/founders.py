@@ -92,6 +92,17 @@ class Founders:
             assert "the words match" in await self.types(one, "4. Approve", f"{words}\n", NAME=name).ends()
         os.write(joining.keyboard, b"y\n")
 
+    async def found_three(self, machine_answers: str = "\n\n") -> None:
+        """The first three operators found a cluster, and accept every default."""
+        clinic, lab, city, *_ = self.organisations.operators
+        await self.types(clinic, "1. Found", "\n\n" + machine_answers).ends()
+        second = self.types(lab, "3. Join", machine_answers, LINE=await self.invites(clinic, "lab"))
+        third = self.types(city, "3. Join", machine_answers, LINE=await self.invites(clinic, "city"))
+        await self.admit(second, "lab", clinic)
+        await second.ends()
+        await self.admit(third, "city", clinic, lab)
+        await third.ends()
+
     async def status(self, one: Operator, holds: Callable[[Obj], object], what: str, *, within_s: float = PATIENCE_S) -> Obj:
         async def wanted_status() -> object:
             typed = await one.types("veil status -o json")

@@ -1,11 +1,14 @@
-"""Organisations found a cluster by the manual's page alone, with production keys (`make test-founding`)."""
+"""Organisations install the package and found a cluster by the manual alone, with production keys (`make test-founding`)."""
 
 import asyncio
 import json
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 
 import pytest
 
-from tests.organisations.founders import Founders, kill_services
+from tests.organisations.founders import Founders
+from tests.package.machines import DebianMachine, founders_with
 from veil.types import Obj
 
 pytestmark = pytest.mark.timeout(3600)
@@ -13,30 +16,35 @@ pytestmark = pytest.mark.timeout(3600)
 DEFAULTS = "\n\n\n\n"
 """Accepts three founders, the standard sizes and the whole machine."""
 
-SPEC = "kubectl --kubeconfig $VEIL_DIR/kubeconfig get namespaces.veil.dev city -o 'jsonpath={.spec}'"
+LOAD_IMAGE = "veil image load busybox.tar"
+SPEC = "veil get namespaces.veil.dev city -o 'jsonpath={.spec}'"
 
 
-def test_three_found_a_cluster_add_a_witness_and_a_fourth_and_expel_one(founders: Founders) -> None:
-    async def story() -> None:
-        await founders.have_machines(*founders.organisations.operators[:4])
-        result = await _found(founders)
-        await _lose_a_machine(founders)
-        await _change_members(founders)
+@contextmanager
+def _with_the_package(count: int) -> Iterator[tuple[Founders, list[DebianMachine]]]:
+    with founders_with(["13"] * count) as (founders, servers):
+        for server in servers:
+            asyncio.run(server.install())
+            server.operator.environment = {**server.operator.environment, "VEIL_DIR": "/var/lib/veil"}
+        yield founders, servers
+
+
+def test_three_found_a_cluster_add_a_witness_and_a_fourth_and_expel_one() -> None:
+    async def story(founders: Founders, servers: Sequence[DebianMachine]) -> None:
+        result = await _found(founders, servers)
+        await _lose_a_machine(founders, servers[2])
+        await _change_members(founders, servers)
         print(result)
 
-    asyncio.run(story())
+    with _with_the_package(5) as (founders, servers):
+        asyncio.run(story(founders, servers))
 
 
-async def _found(founders: Founders) -> str:
+async def _found(founders: Founders, servers: Sequence[DebianMachine]) -> str:
     a, b, c, *_ = founders.organisations.operators
     founders.organisations.begin()
-    await founders.types(a, "1. Found", DEFAULTS).ends()
-    second = founders.types(b, "3. Join", "\n\n", LINE=await founders.invites(a, "lab"))
-    third = founders.types(c, "3. Join", "\n\n", LINE=await founders.invites(a, "city"))
-    await founders.admit(second, "lab", a)
-    await second.ends()
-    await founders.admit(third, "city", a, b)
-    await third.ends()
+    await founders.found_three()
+    await asyncio.gather(*(server.run(LOAD_IMAGE) for server in servers[:3]))
     commands = len(founders.terminals)
     assert commands == 8
     await founders.types(c, "5. Use it").ends()
@@ -48,25 +56,26 @@ async def _found(founders: Founders) -> str:
     return result
 
 
-async def _lose_a_machine(founders: Founders) -> None:
+async def _lose_a_machine(founders: Founders, third: DebianMachine) -> None:
     a, _, c, *_ = founders.organisations.operators
     members = json.loads((await c.types("veil status -o json")).out)["organisations"]
     namespace = {"apiVersion": "veil.dev/v1alpha1", "kind": "Namespace", "metadata": {"name": "city"}}
     trusted = namespace | {"spec": {"organisations": [member["id"] for member in members]}}
     limited = await c.types(f"echo '{json.dumps(trusted)}' | veil apply -f -; {SPEC}")
     assert limited.code == 0, limited.err
-    kill_services(c)
-    (c.machine.node_directory / "kubeconfig").unlink()  # as after a restore
+    await third.run("rm $VEIL_DIR/kubeconfig")  # as after a restore
+    await third.run("systemctl kill --signal STOP veil-chain veil-node")  # its containers go on
     await founders.status(a, lambda status: status["chain"]["stopped"], "the chain has stopped without the third")
     typed = await a.types("veil exec workload/hello -- wget -qO- http://hello:8080/")
     assert typed.out == "hello\n", typed.err
+    await third.run("systemctl kill --signal KILL veil-chain veil-node")
     await founders.types(c, "3. Join", LINE="").ends()
     kept = await c.types(SPEC)
     assert "organisations" in kept.out, kept.err
     assert limited.out.endswith(kept.out)
 
 
-async def _change_members(founders: Founders) -> None:
+async def _change_members(founders: Founders, servers: Sequence[DebianMachine]) -> None:
     a, b, c, d, w, _ = founders.organisations.operators
     witness = founders.types(w, "3. Join", LINE=await founders.invites(b, "notary", "What it survives"))
     await founders.admit(witness, "notary", b, c)
@@ -75,14 +84,15 @@ async def _change_members(founders: Founders) -> None:
     fourth = founders.types(d, "3. Join", "\n\n", LINE=await founders.invites(a, "port"))
     await founders.admit(fourth, "port", a, b)
     await fourth.ends()
-    containers = len(a.machine.shims())
+    await servers[3].run(LOAD_IMAGE)
+    containers = len(servers[0].containers())
     for one in (a, b, d):
         await founders.types(one, "Expel", NAME="city").ends()
-    kill_services(c)
+    servers[2].cut_power()
     status = await founders.status(d, lambda status: (status["keys"] or {}).get("epoch", 0) > 1, "the keys have followed")
     assert [one["name"] for one in status["organisations"]] == ["clinic", "lab", "port"]
     assert [one["name"] for one in status["chain"]["validators"]] == ["clinic", "lab", "notary", "port"]
-    assert 3 * len(a.machine.shims()) == 2 * containers > 0, "of three workloads, the expelled one's has ended"
+    assert 3 * len(servers[0].containers()) == 2 * containers > 0, "of three workloads, the expelled one's has ended"
     await founders.types(d, "5. Use it").ends()
 
 
@@ -90,14 +100,14 @@ def _signing(status: Obj) -> list[str]:
     return [one["name"] for one in status["chain"]["validators"] if one["signs"]]
 
 
-def test_on_an_outside_chain_killed_commands_resume_and_a_further_machine_joins(founders: Founders) -> None:
-    asyncio.run(_outside(founders))
+def test_on_an_outside_chain_killed_commands_resume_and_a_further_machine_joins() -> None:
+    with _with_the_package(2) as (founders, _):
+        asyncio.run(_outside(founders))
 
 
 async def _outside(founders: Founders) -> None:
     (a, b, *_), chain = founders.organisations.operators, founders.organisations.cluster.chain
     chain.start()
-    await founders.have_machines(a, b)
     await chain.until_it_answers()
     killed = founders.types(a, "On an outside", DEFAULTS, RPC=chain.url)
     await chain.fund(await killed.shows(r"or more to (0x\w{40})"))
@@ -117,6 +127,6 @@ async def _outside(founders: Founders) -> None:
     await founders.admit(joining, "gpu-1", a)
     await chain.fund(await joining.shows(r"or more to (0x\w{40})"))
     await joining.ends()
-    assert (b.machine.node_directory / "reserve.json").exists(), "the killed command's setting holds"
+    assert (await b.types("test -e $VEIL_DIR/reserve.json")).code == 0, "the killed command's setting holds"
     status = await founders.status(b, lambda status: "gpu-1" in status["organisations"][0]["nodes"], "it has joined")
     assert [(one["name"], one["nodes"]) for one in status["organisations"]] == [("clinic", ["clinic", "gpu-1"])]

@@ -1,0 +1,82 @@
+"""Makes the files of Debian servers, from which the machines of the tests are copied. They are kept for the next run.
+
+``python -m tests.package.systems NAME…`` makes them. It downloads, which no machine can.
+"""
+
+import os
+import shutil
+import ssl
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from tests.upgrade.released import check_out
+from veil import __version__
+
+CHECKOUT = Path(__file__).parents[2]
+HOME = (CHECKOUT / ".setup" / "systems").resolve()
+DIST = CHECKOUT / "dist"
+DEB, TAR = (DIST / f"veil_{__version__}_amd64.{ending}" for ending in ("deb", "tar.gz"))
+
+SUITES = {"12": "bookworm", "13": "trixie"}
+RELEASED = "12-with-0.8.0"
+
+OLDER = r"sed -i '/^Package: veil$/,/^$/ s/^Version: .*/Version: 0.8.9/' /var/lib/dpkg/status"
+"""Makes dpkg take the same package for an update."""
+
+RELEASED_MANUAL = """
+apt-get update
+apt-get install --yes git python3-venv python3-dev gcc libgmp-dev
+apt-get install --yes containerd runc containernetworking-plugins nftables apparmor busybox-static
+python3 -m venv --upgrade-deps /opt/veil
+/opt/veil/bin/pip install --no-cache-dir /tmp/source
+ln -s /opt/veil/bin/veil /usr/local/bin/veil
+veil evaluator install
+apt-get clean; rm -rf /tmp/source /root/.cache
+"""
+"""What the manual of 0.8.0 says, with a folder in place of the repository."""
+
+
+def run_online(root: Path, script: str) -> None:
+    """Runs ``script`` in a system's files, with this machine's network, authorities and package index."""
+    (root / "etc/resolv.conf").unlink(missing_ok=True)
+    for name in ("etc/resolv.conf", "etc/hosts"):
+        shutil.copy(f"/{name}", root / name)
+    shutil.copy(ssl.get_default_verify_paths().cafile, root / "tmp/authorities.pem")
+    passed = {name: value for name, value in os.environ.items() if name.lower().endswith(("_proxy", "_index_url"))}
+    own = {"PATH": "/usr/local/bin:/usr/sbin:/usr/bin", "HOME": "/root", "DEBIAN_FRONTEND": "noninteractive"}
+    trusted = dict.fromkeys(("PIP_CERT", "SSL_CERT_FILE"), "/tmp/authorities.pem")
+    apart = ["unshare", "--pid", "--fork", "--mount-proc", f"--root={root}"]
+    with Path(f"{root}.log").open("a") as log:
+        done = subprocess.run([*apart, "bash", "-exc", script], env=passed | own | trusted, stdout=log, stderr=log, check=False)
+    if done.returncode:
+        sys.exit(f"a command failed in the system's files: see {log.name}")
+
+
+def make(name: str) -> None:
+    print(f"==> Debian {name} in {HOME}", flush=True)
+    shutil.rmtree(root := HOME / f"{name}.new", ignore_errors=True)
+    HOME.mkdir(exist_ok=True)
+    options = ["--quiet", "--mode=root", "--variant=important", "--dpkgopt=force-unsafe-io"]
+    subprocess.run(
+        ["mmdebstrap", *options, "--include=systemd,systemd-sysv,dbus,ca-certificates", SUITES[name[:2]], root], check=True
+    )
+    if name == RELEASED:
+        with tempfile.TemporaryDirectory() as scratch:
+            shutil.copytree(check_out("0.8.0", Path(scratch)), root / "tmp/source", symlinks=True)
+        run_online(root, RELEASED_MANUAL)
+        _add_chain_programs(root)
+    root.rename(HOME / name)
+
+
+def _add_chain_programs(root: Path) -> None:
+    """Takes them from the package. `veil chain install` of 0.8.0 builds the same versions, in ten minutes."""
+    wanted = [f"*/libexec/veil/{name}-*" for name in ("geth", "cometbft")]
+    subprocess.run(["tar", "-xf", TAR, "-C", root / "opt/veil", "--strip-components=1", "--wildcards", *wanted], check=True)
+
+
+if __name__ == "__main__":
+    for system in sys.argv[1:]:
+        if not (HOME / system).exists():
+            make(system)
