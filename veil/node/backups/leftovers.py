@@ -45,7 +45,9 @@ class BackupLeftovers:
         now_s = self._clock.monotonic_s()
         leftovers = {obj["metadata"]["uid"]: obj for obj in self._find_leftovers() if self._acts(obj["metadata"]["namespace"])}
         self._since_s = {uid: self._since_s.get(uid, now_s) for uid in leftovers}
-        for obj in [obj for uid, obj in leftovers.items() if now_s - self._since_s[uid] >= LEFT_S]:
+        for uid, obj in leftovers.items():
+            if now_s - self._since_s[uid] < LEFT_S:
+                continue
             if obj["kind"] == RECORD:
                 await self._delete(obj)
             else:

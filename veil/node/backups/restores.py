@@ -210,7 +210,9 @@ class Restores:
         cancelled = replace(order, phase="Failed", cancelled=True, message="it was cancelled, and the data is as it was")
         if place is None:
             return cancelled
-        for affected in (affected for affected in self._claims_of_order(claim, order) if affected.name in order.copies):
+        for affected in self._claims_of_order(claim, order):
+            if affected.name not in order.copies:
+                continue
             job = sha256(f"{order.id}/{affected.name}".encode())[:16]
             errand = self._errands.order(affected, "restore", copy=order.copies[affected.name].id, id=job)
             if (answer := await self._errands.run(place, errand, report_step, partial(self._is_unwanted, claim))).is_stopped:
@@ -227,7 +229,8 @@ class Restores:
                 raise NotFound("a claim, or its annotation, was deleted during the restore")
             if all(same_place(affected.place, claims[0].place) and self._errands.has_node(affected) for affected in claims):
                 return claims[0].place
-            for affected in [affected for affected in claims if affected.place and not self._errands.has_node(affected)]:
+            stranded = [affected for affected in claims if affected.place and not self._errands.has_node(affected)]
+            for affected in stranded:
                 if not (order.moves and same_place(affected.place, order.place)):
                     raise MeshUnavailable(f"{self._errands.name_at(affected.place)} went down", hint="run `veil restore` again")
                 if not self._runs_there(affected):

@@ -73,7 +73,9 @@ class SlotTask:
         slot_volumes = {volume["claim"]["name"]: volume for volume in slot.spec.get("volumes", ()) if "claim" in volume}
         self._claims: dict[str, str] = {}
         """The slot's volume for each claim among the task's volumes."""
-        for volume in (volume for volume in template.get("volumes", ()) if "claim" in volume):
+        for volume in template.get("volumes", ()):
+            if "claim" not in volume:
+                continue
             slot_volume = slot_volumes[volume["claim"]["name"]]
             volume["claim"] = slot_volume["claim"] | ({"readOnly": True} if volume["claim"].get("readOnly") else {})
             self._claims[volume["name"]] = slot_volume["name"]

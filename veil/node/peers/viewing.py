@@ -7,7 +7,7 @@ cannot forge one. When the right ends, the viewer's node forgets what it has ope
 """
 
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
 from veil.access.access import Access
@@ -54,6 +54,10 @@ class _NamespaceView:
     life: bytes = b""
     """The name of the namespace's life in which the keys were asked for."""
     replicas: set[tuple[ObjectId, int, int]] = field(default_factory=set)
+
+    def workloads(self) -> Iterator[ViewedWorkload]:
+        for _, answer in self.pages.values():
+            yield from answer.workloads or ()
 
 
 class Viewing:
@@ -163,7 +167,7 @@ class Viewing:
         """Returns the view that the pages give, limited to workloads that the chain has in this namespace."""
         view = _NamespaceView(pages=pages, life=life)
         envelopes = self._workloads(namespace)
-        for workload in (workload for _, answer in pages.values() for workload in answer.workloads or ()):
+        for workload in view.workloads():
             workload_id = ObjectId(workload.object_id)
             envelope = envelopes.get(workload_id)
             if envelope is None:
@@ -181,7 +185,7 @@ class Viewing:
         for workload_id, generation, number in before.replicas - now.replicas:
             if not self._coordinates(workload_id):
                 self._reports.gone(workload_id, Generation(generation), number)
-        for workload in (workload for _, answer in now.pages.values() for workload in answer.workloads or ()):
+        for workload in now.workloads():
             workload_id = ObjectId(workload.object_id)
             held = self._reports.holders.places_of(workload_id)
             for replica in workload.replicas:
