@@ -6,8 +6,7 @@ A fourth node joins a development cluster after its ceremony. One Deployment put
 alone. RSS is of Veil's own processes and counts a shared page for each of them. PSS shares such pages out and includes
 containerd, for Veil and for Kubernetes. Containers and their shims count for neither.
 
-A node gains about 11 MB when it first reads a contract's view through web3: to mark a member down, for a state channel or for a
-namespace's rights.
+A node gains web3 when it first writes an object or reads a view, for example to mark a member down (``bench.chain.libraries``).
 """
 
 import argparse

@@ -31,7 +31,7 @@ def released(name: str, today: artifacts.Artifact) -> artifacts.Artifact:
 
 
 async def two_contracts(sender: Sender) -> Address:
-    extension = await deploy.deploy_contract(sender, deploy.code_creation("VeilRegistryExtension"))
+    extension = await deploy.deploy_contract(sender, artifacts.load("VeilRegistryExtension").bytecode)
     return await deploy.deploy_contract(sender, deploy.code_creation("VeilRegistry", extension))
 
 

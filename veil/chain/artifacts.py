@@ -26,6 +26,13 @@ def load(name: str) -> Artifact:
     return _load("artifacts", name)
 
 
+@functools.cache
+def function_abi(artifact: str, function: str) -> Any:
+    """Returns the ABI's entry for a function. Veil calls no function that is overloaded."""
+    (entry,) = (item for item in load(artifact).abi if item["type"] == "function" and item["name"] == function)
+    return entry
+
+
 def load_released(name: str, release: str) -> Artifact:
     """Returns the code of ``name`` that an earlier release deployed, without its ABI. Raises ConfigInvalid."""
     return _load("released", f"{name}-{release}")

@@ -6,8 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from veil.chain.client_organisations import OrganisationsClient
-from veil.chain.contract import Contract, by_signer, mark_down_message, signer_of
-from veil.chain.endpoints.endpoint import reach
+from veil.chain.contract import ROUTINE, Contract, load_web3
 from veil.chain.endpoints.failover import Endpoints
 from veil.chain.endpoints.rpc import RpcAnswer, RpcRefused
 from veil.chain.events.informer import Informer
@@ -25,7 +24,9 @@ from veil.chain.ports import (
     RegistryHead,
     Rollback,
 )
+from veil.chain.queries import try_call
 from veil.chain.records import ObjectState
+from veil.chain.signed_messages import by_signer, mark_down_message, signer_of
 from veil.chain.standstill import Standstill
 from veil.chain.transactions.object_batches import Application, Applying, no_objects
 from veil.chain.transactions.receipts import SentReceipt
@@ -141,6 +142,8 @@ class RegistryChain(OrganisationsClient):
         self._pace.expect(reason)
 
     async def _send(self, function: str, *args: Any, value_wei: int = 0) -> SentReceipt:
+        if function not in ROUTINE:
+            await load_web3()
         with self._counted(function):
             return await self.call(self.registry, self._contract.encode(function, *args), value_wei=value_wei)
 
@@ -173,9 +176,7 @@ class RegistryChain(OrganisationsClient):
 
     async def _ask(self, call: bytes) -> bytes:
         """Returns what the registry would give back to this account."""
-        asked = {"from": self.operator, "to": self.registry, "data": "0x" + call.hex()}
-        answer = await reach(self.endpoints, lambda rpc: rpc.call(str, "eth_call", asked, "latest"), call=call)
-        return bytes.fromhex(answer[2:])
+        return await try_call(self.endpoints, self.registry, call, sender=self.operator)
 
     async def _apply(self, call: bytes, left: Callable[[], None]) -> SentReceipt:
         with self._counted("applyObjects"):
@@ -187,6 +188,7 @@ class RegistryChain(OrganisationsClient):
         self, kind: int, object_id: ObjectId, expected: Generation, envelope: bytes, *, finalizers: int = 0
     ) -> Generation:
         _limit("envelope", envelope, ENVELOPE_MAX_BYTES, "ENVELOPE_MAX_BYTES")
+        await load_web3()
         return await self._applying(Application(kind, object_id, expected, envelope, finalizers))
 
     async def delete_object(self, kind: int, object_id: ObjectId, expected: Generation) -> None:
@@ -301,8 +303,7 @@ class RegistryChain(OrganisationsClient):
         return self._informer.missing_levels
 
     async def head(self) -> RegistryHead:
-        """Returns the registry's head. Every node reads this one view, so it goes past web3 (:mod:`veil.chain.views`)."""
-        rv, accumulator = await self._contract.read_plain("head")
+        rv, accumulator = await self._contract.read("head")
         return RegistryHead(int(rv), bytes(accumulator))
 
     def follow(

@@ -3,8 +3,6 @@
 from collections.abc import Sequence
 from typing import Any
 
-from eth_utils.address import to_checksum_address
-
 from veil.chain.client_administration import NOBODY, AdministrationClient, too_old
 from veil.chain.organisation_names import name_word
 from veil.errors import Refused
@@ -21,7 +19,7 @@ class OrganisationsClient(AdministrationClient):
     async def council(self) -> Address | None:
         """Returns the address of a founded cluster's council, or None where an administrator runs the registry."""
         try:
-            address = Address(to_checksum_address(await self._contract.read_plain("council")))
+            address = Address(await self._contract.read("council"))
         except Refused:
             return None
         return None if address == NOBODY else address

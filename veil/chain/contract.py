@@ -1,35 +1,31 @@
-"""Encodes calls of a contract's functions, reads its views, and builds the message that an operator signs to accuse a node.
+"""Reads a contract's views and encodes its transactions, by web3 (:mod:`veil.chain.provider`).
 
-Names and types come from the artifact's ABI; a wrong name or type fails here, not on chain.
+Names and types come from the artifact's ABI; a wrong name or type fails here, not on chain. A process keeps web3 in memory from
+its first use, so the few functions that every node calls are encoded without it.
 """
 
 import asyncio
 import functools
-from collections.abc import Callable, Mapping, Sequence
+import importlib
+from concurrent.futures import Future, ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any
 
 from eth_abi.abi import decode as abi_decode
 from eth_abi.abi import encode as abi_encode
 from eth_abi.exceptions import DecodingError
-from eth_hash.auto import keccak
-from eth_keys.exceptions import BadSignature
-from eth_utils.abi import collapse_if_tuple
-from eth_utils.address import to_checksum_address
-from eth_utils.exceptions import ValidationError
+from eth_utils.abi import function_abi_to_4byte_selector, get_abi_input_types, get_abi_output_types
 
 from veil.chain import artifacts
 from veil.chain.endpoints.endpoint import reach
 from veil.chain.endpoints.failover import Endpoints
-from veil.errors import ChainUnavailable, Forbidden
-from veil.types import Address, PeerId
+from veil.errors import ChainUnavailable
+from veil.types import Address
 
 if TYPE_CHECKING:
-    from veil.chain.views import ViewCoder
+    from veil.chain.provider import AsyncWeb3
 
-SIGNATURE_BYTES = 65
-"""A signature consists of r, s and v."""
-
-ADDRESS_BYTES = 20
+ROUTINE = frozenset({"head", "publishNodeInfo", "takeTurn", "appendPlacements"})
+"""The functions that a node calls although no user asks it for anything. They do without web3."""
 
 
 class Contract:
@@ -39,116 +35,76 @@ class Contract:
         self.address = address
         self._endpoints = endpoints
         self._artifact = artifact
-        self._coder: ViewCoder | None = None
 
     def encode(self, function: str, *args: Any) -> bytes:
         """Returns the calldata of a call."""
         return calldata(function, *args, artifact=self._artifact)
 
     async def read(self, function: str, *args: Any) -> Any:
-        """Returns the present value of a view, a tuple if it has several. Raises what the contract says, or ChainUnavailable."""
-        if self._coder is None:
-            self._coder = await asyncio.to_thread(_coder, self._artifact)
-        data = self._coder.call(function, args)
-        return await self._view(function, data, functools.partial(self._coder.values, function))
-
-    async def read_plain(self, function: str, *args: Any) -> Any:
-        """Returns what :meth:`read` returns, without web3, for a view whose values are numbers and bytes."""
-        (view,) = (item for item in artifacts.load(self._artifact).abi if item.get("name") == function)
-        types = [part["type"] for part in view["outputs"]]
-        return await self._view(function, self.encode(function, *args), lambda text: abi_decode(types, bytes.fromhex(text[2:])))
-
-    async def _view(self, function: str, data: bytes, decode: Callable[[str], Sequence[Any]]) -> Any:
-        call = {"to": self.address, "data": "0x" + data.hex()}
-        answer = await reach(self._endpoints, lambda rpc: rpc.call(str, "eth_call", call, "latest"), call=data)
+        """Returns the present value of a view, a list if it has several. Raises the contract's error, or ChainUnavailable."""
         try:
-            values = decode(answer)
-        except (DecodingError, ValueError) as error:
+            if function in ROUTINE:
+                return await self._read_routine(function, *args)
+            await load_web3()
+            from veil.chain.provider import call_view
+
+            return await call_view(self._endpoints, self.address, self._artifact, function, args)
+        except DecodingError as error:
             raise ChainUnavailable(
                 f"{self.address} returned no value for {function}", hint="is there such a contract on this chain?"
             ) from error
-        return values[0] if len(values) == 1 else values
 
-
-@functools.cache
-def _coder(artifact: str) -> "ViewCoder":
-    """The first call imports web3, which takes too long for a node's event loop."""
-    from veil.chain.views import ViewCoder
-
-    return ViewCoder(artifact)
+    async def _read_routine(self, function: str, *args: Any) -> Any:
+        call = {"to": self.address, "data": "0x" + self.encode(function, *args).hex()}
+        answer = await reach(self._endpoints, lambda rpc: rpc.call(str, "eth_call", call, "latest"))
+        try:
+            data = bytes.fromhex(answer[2:])
+        except ValueError as error:
+            raise DecodingError("the answer is not hexadecimal") from error
+        values = abi_decode(get_abi_output_types(artifacts.function_abi(self._artifact, function)), data)
+        return values[0] if len(values) == 1 else list(values)
 
 
 def calldata(function: str, *args: Any, artifact: str = "VeilRegistry") -> bytes:
-    """Returns the calldata of a call of one of the contract's functions. It avoids web3, which takes ten times as long for it."""
-    selector, types = _functions(artifact)[function]
-    return selector + abi_encode(types, args)
+    """Returns the calldata of a call of one of the contract's functions."""
+    if function in ROUTINE:
+        return routine_calldata(function, *args, artifact=artifact)
+    from veil.chain.provider import encode_call
+
+    return encode_call(artifact, function, args)
+
+
+def routine_calldata(function: str, *args: Any, artifact: str = "VeilRegistry") -> bytes:
+    """Returns what :func:`calldata` returns, without web3."""
+    abi = artifacts.function_abi(artifact, function)
+    return function_abi_to_4byte_selector(abi) + abi_encode(get_abi_input_types(abi), args)
+
+
+def code_creation(artifact: str, *args: Any, release: str = "") -> bytes:
+    """Returns the data that deploys a contract with these arguments for its constructor; by default this release's code."""
+    from veil.chain.provider import encode_creation
+
+    code = artifacts.load_released(artifact, release) if release else artifacts.load(artifact)
+    return encode_creation(artifact, code.bytecode, args)
+
+
+async def web3_of(endpoints: Endpoints) -> "AsyncWeb3[Any]":
+    """Returns web3 over ``endpoints``. Its requests raise Veil's errors."""
+    await load_web3()
+    from veil.chain.provider import connect
+
+    return connect(endpoints)
+
+
+async def load_web3() -> None:
+    """Imports web3 in a thread, because that takes too long for a node's event loop. Callers go on in the order of arrival."""
+    if not (importing := _start_import()).done():
+        await asyncio.shield(asyncio.wrap_future(importing))
 
 
 @functools.cache
-def _functions(artifact: str) -> dict[str, tuple[bytes, list[str]]]:
-    """Maps each function's name to its selector and types."""
-    result = {}
-    for item in artifacts.load(artifact).abi:
-        if item["type"] == "function":
-            types = [collapse_if_tuple(part) for part in item["inputs"]]
-            result[item["name"]] = (bytes(keccak(f"{item['name']}({','.join(types)})".encode())[:4]), types)
-    return result
-
-
-def mark_down_message(chain_id: int, registry: Address, peer: PeerId, incarnation: int) -> dict[str, Any]:
-    """Returns what an operator signs to accuse a node: an EIP-712 message, ``MarkDown(bytes32 peerID,uint64 incarnation)``."""
-    fields = {"peerID": ("bytes32", bytes(peer)), "incarnation": ("uint64", incarnation)}
-    return registry_message(chain_id, registry, "MarkDown", fields)
-
-
-def registry_message(chain_id: int, registry: Address, kind: str, fields: Mapping[str, tuple[str, Any]]) -> dict[str, Any]:
-    """Returns an EIP-712 message in the registry's domain. ``fields`` has each one's type and value."""
-    return {
-        "types": {
-            "EIP712Domain": _fields(name="string", version="string", chainId="uint256", verifyingContract="address"),
-            kind: _fields(**{name: of for name, (of, _) in fields.items()}),
-        },
-        "primaryType": kind,
-        "domain": {"name": "Veil", "version": "1", "chainId": chain_id, "verifyingContract": registry},
-        "message": {name: value for name, (_, value) in fields.items()},
-    }
-
-
-def _fields(**types: str) -> list[dict[str, str]]:
-    return [{"name": name, "type": kind} for name, kind in types.items()]
-
-
-def by_signer(message: dict[str, Any], signatures: Sequence[bytes]) -> list[bytes]:
-    """Returns ``signatures`` of ``message`` in the order that the contract wants, one per signer.
-
-    Raises Forbidden for what is no signature.
-    """
-    found: dict[str, bytes] = {}
-    for signature in signatures:
-        signer = signer_of(message, signature) or contract_of(signature)
-        if signer is None:
-            raise Forbidden("one of the signatures is malformed", hint="each operator must sign again")
-        found[signer.lower()] = signature
-    return [found[address] for address in sorted(found)]
-
-
-def contract_of(signature: bytes) -> Address | None:
-    """Returns the contract that claims to have signed, or None.
-
-    Such a signature is the contract's address, then what the contract accepts (ERC-1271). Only the chain can verify it.
-    """
-    if len(signature) == SIGNATURE_BYTES or len(signature) < ADDRESS_BYTES:
-        return None
-    return Address(to_checksum_address(signature[:ADDRESS_BYTES]))
-
-
-def signer_of(message: dict[str, Any], signature: bytes) -> Address | None:
-    """Returns the account that signed ``message``, or None if the bytes are no signature."""
-    from veil.chain.accounts import Account, encode_typed_data
-
-    if len(signature) != SIGNATURE_BYTES:
-        return None
-    try:
-        return Address(Account.recover_message(encode_typed_data(full_message=message), signature=signature))
-    except (ValueError, BadSignature, ValidationError):
-        return None
+def _start_import() -> Future[Any]:
+    thread = ThreadPoolExecutor(1, "import web3")
+    importing = thread.submit(importlib.import_module, "veil.chain.provider")
+    thread.shutdown(wait=False)
+    return importing

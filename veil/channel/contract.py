@@ -5,12 +5,10 @@ from dataclasses import dataclass
 from typing import Protocol
 
 from eth_abi.abi import decode as abi_decode
-from eth_abi.abi import encode as abi_encode
 from eth_hash.auto import keccak
 
-from veil.chain import artifacts
 from veil.chain.client import RegistryChain
-from veil.chain.contract import Contract, calldata
+from veil.chain.contract import Contract, calldata, code_creation
 from veil.chain.events.logs import RawLog
 from veil.chain.events.plain_logs import PlainLogs
 from veil.chain.governance.released_code import CHANNEL_DOMAIN, is_made_by
@@ -45,8 +43,7 @@ class Anchor:
 
 def channel_creation(registry: Address, release: str = "") -> bytes:
     """What makes the contract of a cluster's channel, by default this release's. It needs the role ARBITER to take stakes."""
-    artifact = artifacts.load_released(ARTIFACT, release) if release else artifacts.load(ARTIFACT)
-    return artifact.bytecode + abi_encode(["address", "uint32"], [registry, SPACING_S])
+    return code_creation(ARTIFACT, registry, SPACING_S, release=release)
 
 
 async def check_channel(chain: RegistryChain, address: Address) -> None:

@@ -3,7 +3,7 @@
 from functools import lru_cache
 from typing import Any
 
-from veil.chain.contract import signer_of
+from veil.chain.signed_messages import signer_of
 from veil.chain.transactions.signer import Signer
 from veil.types import Address
 from veil.wire.channel import Update

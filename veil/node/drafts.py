@@ -4,8 +4,8 @@ from eth_utils.address import is_address, to_checksum_address
 
 from veil.api.drafts import ImageChange, SettingsChange
 from veil.chain.client import RegistryChain
-from veil.chain.endpoints.endpoint import reach
 from veil.chain.governance.unsigned import CallToMake, safe_batch
+from veil.chain.queries import try_call
 from veil.errors import InvalidInput, NotFound, Unavailable
 from veil.mesh.ports import Mesh
 from veil.objects.agreed import describe_images
@@ -35,8 +35,7 @@ class PolicyDrafts:
             await self._draft_images(change) if isinstance(change, ImageChange) else self._draft_settings(change)
         )
         if signer is not None:
-            transaction = {"from": signer, "to": self._chain.registry, "data": "0x" + call.hex()}
-            await reach(self._chain.endpoints, lambda rpc: rpc.call(str, "eth_call", transaction, "latest"), call=call)
+            await try_call(self._chain.endpoints, self._chain.registry, call, sender=signer)
         if encoded_list:
             await self._mesh.put(encoded_list)
         to_make, chain_id = CallToMake(self._chain.registry, call, 0), self._chain.chain_id

@@ -104,7 +104,7 @@ def facts(cluster: Cluster) -> Iterator[tuple[str, Any]]:
 async def read_registry(cluster: Cluster, *views: str) -> list[Any]:
     endpoints = Endpoints([cluster.chain["rpc"]], registry=cluster.chain["contract"])
     try:
-        return [await Contract(endpoints, cluster.chain["contract"]).read_plain(view) for view in views]
+        return [await Contract(endpoints, cluster.chain["contract"]).read(view) for view in views]
     finally:
         await endpoints.close()
 

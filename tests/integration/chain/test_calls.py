@@ -2,6 +2,7 @@
 
 import asyncio
 import itertools
+import sys
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
@@ -22,7 +23,8 @@ from veil.chain.events.history import read_registry
 from veil.chain.events.pace import PollPace
 from veil.chain.images import image_list_digest
 from veil.chain.ports import EMPTY_HEAD, BlockEvents, Finality, Finalized, ObjectApplied
-from veil.types import Digest, Generation
+from veil.errors import NotFound
+from veil.types import Digest, Generation, PeerId
 from veil.wire.objects import object_id
 
 pytestmark = pytest.mark.chain
@@ -214,15 +216,15 @@ async def test_an_image_list_is_found_behind_any_limit(deployed: Any) -> None:
         assert await image_list_digest(chain) is None
 
 
-async def test_following_and_writing_need_no_web3(deployed: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_following_and_a_nodes_routine_need_no_web3(deployed: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     """A node that loaded it for one of these would hold it for as long as it runs."""
-    with monkeypatch.context() as patch:
-        patch.delattr(contract, "_coder")
-        chain = await deployed.client()
-        await chain.set_policy(b"some")
-        (await read_registry(chain)).close()
-        head = await chain.head()
-    assert [head.rv, head.accumulator] == list(await chain.read("head"))
+    monkeypatch.delattr(contract, "_start_import")
+    monkeypatch.setitem(sys.modules, "veil.chain.provider", None)
+    chain = await deployed.client()
+    (await read_registry(chain)).close()
+    assert (await chain.head()).rv > 0
+    with pytest.raises(NotFound):
+        await chain.publish_node_info(PeerId(b"\7" * 32), b"info")
 
 
 AGREED = {"id": 0, "result": "0x1"}

@@ -15,10 +15,10 @@ from eth_account.messages import encode_typed_data
 from tests.doubles.ports import free_port
 from tests.waiting import ENOUGH_S
 from veil.chain.client import RegistryChain
-from veil.chain.contract import mark_down_message, signer_of
 from veil.chain.devchain import find_anvil
 from veil.chain.endpoints.rpc import Rpc
 from veil.chain.governance.deploy import deploy_registry
+from veil.chain.signed_messages import mark_down_message, signer_of
 from veil.chain.transactions.keystore import RAW_KEY, open_signer, save_keystore, signer_of_environment
 from veil.chain.transactions.remote_signer import RemoteSigner
 from veil.chain.transactions.signer import LocalSigner

@@ -71,7 +71,7 @@ def test_other_ends_keep_their_exit_codes(command: str, code: int) -> None:
 
 
 @pytest.mark.long(in_ci=True)
-def test_a_node_starts_and_signs_without_the_libraries_of_rare_work() -> None:
+def test_a_node_starts_without_the_libraries_of_rare_work() -> None:
     """They would hold 17 MB for as long as it runs."""
     code = (
         "import sys, veil.cli.nodes.node, veil.node.node\n"

@@ -5,13 +5,13 @@ import re
 from typing import Any
 
 from eth_abi.abi import decode as abi_decode
-from eth_abi.abi import encode as abi_encode
 from eth_abi.exceptions import DecodingError
 from eth_hash.auto import keccak
 from eth_utils.abi import collapse_if_tuple
 from eth_utils.address import is_address, to_checksum_address
 
 from veil.chain import artifacts
+from veil.chain.contract import calldata
 from veil.chain.governance import timelock
 from veil.chain.organisation_names import name_in
 from veil.chain.ports import NODE_STATUSES
@@ -82,7 +82,7 @@ def written_call(text: str) -> bytes:
     if types is None:
         raise ValueError(f"this release's registry has no function {call[1]} of {len(given)} values")
     values = [_value(value, kind) for value, kind in zip(given, types, strict=True)]
-    return bytes(keccak(f"{call[1]}({','.join(types)})".encode())[:4]) + abi_encode(types, values)
+    return calldata(call[1], *values)
 
 
 def _value(text: str, kind: str) -> Any:
@@ -94,7 +94,7 @@ def _value(text: str, kind: str) -> Any:
         return text == "true"
     if re.fullmatch(r"bytes\d*", kind) and text.startswith("0x") and kind[5:] in ("", str(len(text) // 2 - 1)):
         return bytes.fromhex(text[2:])
-    if re.fullmatch(r"uint\d+", kind) and text.isdigit():
+    if re.fullmatch(r"uint\d+", kind) and text.isdigit() and int(text).bit_length() <= int(kind[4:]):
         return int(text)
     raise ValueError(f"{text!r} is not a valid {kind}; lists and records are written as the call's data, 0x…")
 

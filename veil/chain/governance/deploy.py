@@ -5,11 +5,7 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from typing import Any, Literal
 
-from eth_abi.abi import encode as abi_encode
-from eth_hash.auto import keccak
-
-from veil.chain import artifacts
-from veil.chain.contract import Contract, calldata
+from veil.chain.contract import Contract, calldata, code_creation
 from veil.chain.endpoints.endpoint import reach
 from veil.chain.endpoints.failover import Endpoints
 from veil.chain.endpoints.rpc import Rpc, RpcAnswer, RpcRefused
@@ -205,33 +201,26 @@ async def _deploy_proxy(sender: Sender, code: Address, admin: Address) -> tuple[
     return _created(await sender.send(None, proxy_creation(code, admin)))
 
 
-def code_creation(artifact: str, *behind: Address) -> bytes:
-    """Returns the creation code of a contract that passes calls on to ``behind``."""
-    return artifacts.load(artifact).bytecode + abi_encode(["address"] * len(behind), behind)
-
-
 def proxy_creation(code: Address, admin: Address) -> bytes:
     """Returns the creation code of a registry with the implementation at ``code``."""
-    initialize = keccak(b"initialize(address)")[:4] + abi_encode(["address"], [admin])
-    return artifacts.load("ERC1967Proxy").bytecode + abi_encode(["address", "bytes"], [code, initialize])
+    return code_creation("ERC1967Proxy", code, calldata("initialize", admin))
 
 
 def timelock_creation(
     delay_s: int, proposers: Sequence[Address], admin: Address = NOWHERE, *, executors: Sequence[Address] = ()
 ) -> bytes:
     """Returns the creation code of a timelock that administers itself, beside ``admin`` until that account renounces."""
-    arguments = abi_encode(["uint256", "address[]", "address[]", "address"], [delay_s, proposers, executors or proposers, admin])
-    return artifacts.load("TimelockController").bytecode + arguments
+    return code_creation("TimelockController", delay_s, proposers, executors or proposers, admin)
 
 
 def votes_creation(timelock: Address, voters: Sequence[Address]) -> bytes:
     """Returns the creation code of a contract that gives each of ``voters`` a vote."""
-    return artifacts.load("VeilVotes").bytecode + abi_encode(["address", "address[]"], [timelock, voters])
+    return code_creation("VeilVotes", timelock, voters)
 
 
 def governor_creation(votes: Address, timelock: Address) -> bytes:
     """Returns the creation code of a Governor for the holders of ``votes``."""
-    return artifacts.load("VeilGovernor").bytecode + abi_encode(["address", "address"], [votes, timelock])
+    return code_creation("VeilGovernor", votes, timelock)
 
 
 def _created(receipt: SentReceipt) -> tuple[Address, int]:

@@ -10,13 +10,13 @@ from eth_hash.auto import keccak
 from eth_utils.address import to_checksum_address
 
 from veil.chain.contract import Contract, calldata
-from veil.chain.endpoints.endpoint import reach
 from veil.chain.endpoints.failover import Endpoints
 from veil.chain.events.logs import RawLog
 from veil.chain.events.plain_logs import PlainLogs
 from veil.chain.governance.timelock import NONE, ContractCall, Operation, Timelock
 from veil.chain.governance.timelock import id_of as operation_id
 from veil.chain.governance.timelock_events import told_by_all
+from veil.chain.queries import try_call
 from veil.errors import Conflict, Refused, Untrusted
 from veil.types import Address
 
@@ -168,12 +168,11 @@ class Governor:
 async def governor_among(endpoints: Endpoints, timelock: Address, proposers: Iterable[Address]) -> Governor | None:
     """Returns the first of ``proposers`` that is a Governor of ``timelock``."""
     for account in sorted(proposers):
-        asked = {"to": account, "data": "0x" + calldata("timelock", artifact="VeilGovernor").hex()}
         try:
-            answer = await reach(endpoints, lambda rpc, asked=asked: rpc.call(str, "eth_call", asked, "latest"))  # type: ignore[misc]
+            answer = await try_call(endpoints, account, calldata("timelock", artifact="VeilGovernor"))
         except Refused:  # another contract, that has no such function
             continue
-        if answer[-40:].lower() == timelock[2:].lower() and await Timelock(endpoints, timelock).may("PROPOSER_ROLE", account):
+        if answer[-20:].hex() == timelock[2:].lower() and await Timelock(endpoints, timelock).may("PROPOSER_ROLE", account):
             return Governor(endpoints, account)
     return None
 

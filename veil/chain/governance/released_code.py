@@ -8,10 +8,10 @@ from contextlib import suppress
 from eth_abi.abi import encode as abi_encode
 from eth_hash.auto import keccak
 
-from veil.chain.contract import Contract
-from veil.chain.endpoints.endpoint import reach
+from veil.chain.contract import Contract, code_creation, web3_of
 from veil.chain.endpoints.failover import Endpoints
-from veil.chain.governance.deploy import code_creation, governor_creation, proxy_creation, timelock_creation, votes_creation
+from veil.chain.governance.deploy import governor_creation, proxy_creation, timelock_creation, votes_creation
+from veil.chain.queries import code_at, try_call
 from veil.errors import NotFound, Refused, Untrusted, VeilError
 from veil.types import Address
 
@@ -33,21 +33,21 @@ EARLIER = {
 
 async def fingerprint(endpoints: Endpoints, code: Address, extension: Address) -> str:
     """Returns the hash of an implementation and its extensions, without the addresses that are written into the code."""
-    found = await _code_at(endpoints, code)
+    found = await code_at(endpoints, code)
     for address, mark in ((code, b"\xaa"), (extension, b"\xbb")):
         found = found.replace(bytes.fromhex(address[2:]), mark * 20)
-    behind = await _code_at(endpoints, extension)
+    behind = await code_at(endpoints, extension)
     with suppress(Refused):  # the code of earlier releases has fewer contracts
         stakes = Address(await Contract(endpoints, extension).read("stakesExtension"))
-        behind = behind.replace(bytes.fromhex(stakes[2:]), b"\xcc" * 20) + await _code_at(endpoints, stakes)
+        behind = behind.replace(bytes.fromhex(stakes[2:]), b"\xcc" * 20) + await code_at(endpoints, stakes)
         organisations = Address(await Contract(endpoints, stakes).read("organisationsExtension"))
-        behind = behind.replace(bytes.fromhex(organisations[2:]), b"\xdd" * 20) + await _code_at(endpoints, organisations)
+        behind = behind.replace(bytes.fromhex(organisations[2:]), b"\xdd" * 20) + await code_at(endpoints, organisations)
     return bytes(keccak(keccak(found) + keccak(behind))).hex()
 
 
 async def check_code(endpoints: Endpoints, code: Address) -> None:
     """Checks that the implementation at ``code`` and its extensions are this release's. Raises Untrusted, NotFound."""
-    if not await _code_at(endpoints, code):
+    if not await code_at(endpoints, code):
         raise NotFound(f"there is no code at {code}", hint="`veil registry upgrade --only-code` puts it on the chain")
     try:
         extension = Address(await Contract(endpoints, code).read("extension"))
@@ -110,16 +110,16 @@ async def is_made_by(endpoints: Endpoints, address: Address, creation: bytes, do
 
     ``domain``: under which the contract takes signatures (EIP-712), if its code says so.
     """
-    asked = {"data": "0x" + creation.hex()}
-    made = bytes.fromhex((await reach(endpoints, lambda rpc: rpc.call(str, "eth_call", asked, "latest")))[2:])
-    found, own = await _code_at(endpoints, address), bytes.fromhex(address[2:])
+    made = await try_call(endpoints, None, creation)
+    found, own = await code_at(endpoints, address), bytes.fromhex(address[2:])
     # Code may have its own address in it, which was another one where it was made for comparison.
     place = found.find(own)
     if place < 0:
         return found == made
     other = made[place : place + len(own)]
     if domain:
-        chain_id = int(await reach(endpoints, lambda rpc: rpc.call(str, "eth_chainId")), 16)
+        web3 = await web3_of(endpoints)
+        chain_id = await web3.eth.chain_id
         made = made.replace(_separator(domain, chain_id, other), _separator(domain, chain_id, own))
     return found == made.replace(other, own)
 
@@ -129,7 +129,3 @@ def _separator(domain: str, chain_id: int, contract: bytes) -> bytes:
     kind = b"EIP712Domain(string name,string version,uint256 chainId,address verifyingContract)"
     hashes = [bytes(keccak(text)) for text in (kind, domain.encode(), b"1")]
     return bytes(keccak(abi_encode(["bytes32", "bytes32", "bytes32", "uint256", "address"], [*hashes, chain_id, contract])))
-
-
-async def _code_at(endpoints: Endpoints, address: Address) -> bytes:
-    return bytes.fromhex((await reach(endpoints, lambda rpc: rpc.call(str, "eth_getCode", address, "latest")))[2:])

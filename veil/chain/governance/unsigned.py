@@ -12,9 +12,9 @@ from typing import Any
 from eth_hash.auto import keccak
 
 from veil.chain.client import RegistryChain
-from veil.chain.endpoints.endpoint import reach
 from veil.chain.endpoints.failover import Endpoints
 from veil.chain.governance.call_text import described
+from veil.chain.queries import try_call
 from veil.chain.transactions.sender import Sender
 from veil.chain.transactions.signer import Signer
 from veil.errors import ConfigInvalid
@@ -70,8 +70,7 @@ class _Unsent(Sender):
         left: Callable[[], None] = lambda: None,
     ) -> Any:
         if to is not None and self._account is not None:
-            asked = {"from": self._account, "to": to, "data": "0x" + data.hex(), "value": hex(value_wei)}
-            await reach(self.endpoints, lambda rpc: rpc.call(str, "eth_call", asked, "latest"), call=data)
+            await try_call(self.endpoints, to, data, sender=self._account, value_wei=value_wei)
         raise CallToMake(to, data, value_wei)
 
 

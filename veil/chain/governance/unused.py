@@ -2,13 +2,12 @@
 
 from collections.abc import Iterable
 
-from veil.chain.endpoints.endpoint import reach
+from eth_utils.address import to_checksum_address
+
+from veil.chain.contract import web3_of
 from veil.chain.endpoints.failover import Endpoints
-from veil.chain.endpoints.rpc import Rpc
 from veil.errors import ConfigInvalid
 from veil.types import Address
-
-_SIGNS_OF_USE = ("eth_getCode", "eth_getTransactionCount", "eth_getBalance")
 
 
 async def refuse_unused(endpoints: Endpoints, accounts: Iterable[Address]) -> None:
@@ -22,8 +21,5 @@ async def refuse_unused(endpoints: Endpoints, accounts: Iterable[Address]) -> No
 
 
 async def _is_used(endpoints: Endpoints, account: Address) -> bool:
-    async def ask(rpc: Rpc) -> bool:
-        answers = await rpc.batch([(method, [account, "latest"]) for method in _SIGNS_OF_USE])
-        return any(answer.value(str) not in ("0x", "0x0") for answer in answers)
-
-    return await reach(endpoints, ask)
+    eth, address = (await web3_of(endpoints)).eth, to_checksum_address(account)
+    return bool(await eth.get_code(address) or await eth.get_transaction_count(address) or await eth.get_balance(address))

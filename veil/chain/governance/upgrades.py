@@ -5,12 +5,11 @@ An upgrade is two transactions, ``delay`` apart: a member that does not agree wi
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from typing import Any
 
 from eth_utils.address import to_checksum_address
 
 from veil.chain.client import RegistryChain
-from veil.chain.endpoints.endpoint import reach
+from veil.chain.contract import web3_of
 from veil.chain.events.history import read_registry
 from veil.chain.governance.deploy import ADMIN, NOWHERE, deploy_code
 from veil.chain.governance.governor import Governor, governor_among
@@ -18,6 +17,7 @@ from veil.chain.governance.released_code import EARLIER, check_code, fingerprint
 from veil.chain.governance.timelock import ContractCall, Operation, Timelock
 from veil.chain.governance.timelock_events import TimelockState, read_timelock
 from veil.chain.governance.unsigned import sender_of
+from veil.chain.queries import code_at
 from veil.chain.records import StakeTerms, organisation_role, role_id
 from veil.chain.reverts import ROLES
 from veil.errors import Conflict, Forbidden, NotFound, Refused
@@ -85,7 +85,8 @@ async def status(chain: RegistryChain, near_block: int = 0) -> Status:
     governing = await _governing(chain, timelock, near_block) if timelock is not None else None
     holders, governor = (governing.state.holders, governing.governor) if governing is not None else ({}, None)
     terms, council = await chain.stake_terms(), await chain.council()
-    balance = await reach(chain.endpoints, lambda rpc: rpc.call(str, "eth_getBalance", chain.registry, "latest"))
+    web3 = await web3_of(chain.endpoints)
+    balance_wei = await web3.eth.get_balance(to_checksum_address(chain.registry))
     return Status(
         implementation=code,
         administration=extension,
@@ -111,14 +112,15 @@ async def status(chain: RegistryChain, near_block: int = 0) -> Status:
         voters=tuple(await governor.voters(near_block)) if governor is not None else (),
         earlier_release=EARLIER.get(await fingerprint(chain.endpoints, code, extension), ""),
         council=council,
-        has_stakes=bool(terms.min_stake_wei or int(balance, 16)),
+        has_stakes=bool(terms.min_stake_wei or balance_wei),
     )
 
 
 async def implementation(chain: RegistryChain) -> Address:
     """Returns the address of the code behind the proxy."""
-    word = await chain.endpoints.current().call(str, "eth_getStorageAt", chain.registry, IMPLEMENTATION_SLOT, "latest")
-    return Address(to_checksum_address("0x" + word[-40:]))
+    web3 = await web3_of(chain.endpoints)
+    word = await web3.eth.get_storage_at(to_checksum_address(chain.registry), int(IMPLEMENTATION_SLOT, 16))
+    return Address(to_checksum_address(word[-20:].rjust(20, b"\0")))
 
 
 async def role_holders(chain: RegistryChain) -> dict[str, list[Address]]:
@@ -366,8 +368,7 @@ async def _council_may(chain: RegistryChain, timelock: Timelock, role: str) -> b
 async def timelock_among(chain: RegistryChain, holders: list[Address]) -> tuple[Timelock | None, int]:
     """Returns the first of a role's holders that is a timelock, and its delay; None and 0 where none is."""
     for holder in holders:
-        code = await chain.endpoints.current().call(str, "eth_getCode", holder, "latest")
-        if code == "0x":
+        if not await code_at(chain.endpoints, holder):
             continue
         timelock = Timelock(chain.endpoints, holder)
         try:
@@ -379,5 +380,5 @@ async def timelock_among(chain: RegistryChain, holders: list[Address]) -> tuple[
 
 async def now_s_of(chain: RegistryChain) -> int:
     """Returns what time it is on the chain."""
-    newest = await chain.endpoints.current().call(dict[str, Any], "eth_getBlockByNumber", "latest", False)
-    return int(newest["timestamp"], 16)
+    web3 = await web3_of(chain.endpoints)
+    return (await web3.eth.get_block("latest"))["timestamp"]

@@ -8,13 +8,13 @@ from eth_utils.address import is_address, to_checksum_address
 
 from veil.chain.client import RegistryChain
 from veil.chain.contract import calldata
-from veil.chain.endpoints.endpoint import reach
 from veil.chain.governance.deploy import NOWHERE, deploy_contract, governor_creation
 from veil.chain.governance.governor import Governor, Proposal, reason_of
 from veil.chain.governance.released_code import is_made_by, is_released_governor
 from veil.chain.governance.timelock import ContractCall, Operation, Timelock
 from veil.chain.governance.unsigned import sender_of
 from veil.chain.governance.upgrades import now_s_of, the_governing
+from veil.chain.queries import try_call
 from veil.chain.records import role_id
 from veil.errors import Conflict, Forbidden, InvalidInput, NotFound, Refused, Untrusted
 from veil.types import Address, rfc3339
@@ -77,9 +77,8 @@ async def propose(
 
 async def _try(chain: RegistryChain, timelock: Timelock, call: ContractCall) -> None:
     """Checks that the timelock could make the call now, so that no vote of weeks is about what fails in the end."""
-    asked = {"from": timelock.address, "to": call.to, "data": "0x" + call.data.hex(), "value": hex(call.value_wei)}
     try:
-        await reach(chain.endpoints, lambda rpc: rpc.call(str, "eth_call", asked, "latest"), call=call.data)
+        await try_call(chain.endpoints, call.to, call.data, sender=timelock.address, value_wei=call.value_wei)
     except (Refused, Forbidden) as error:
         raise Refused(
             f"the timelock could not do that: {error.message}", hint=f"print the call with --print-call --from {timelock.address}"

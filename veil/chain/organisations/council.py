@@ -11,12 +11,12 @@ from eth_utils.address import to_checksum_address
 
 from veil.chain.client import RegistryChain
 from veil.chain.contract import Contract
-from veil.chain.endpoints.endpoint import reach
 from veil.chain.events.plain_logs import PlainLogs
 from veil.chain.governance.timelock import ContractCall
 from veil.chain.organisation_names import name_in, name_word
 from veil.chain.organisations.records import read_organisations
 from veil.chain.organisations.requests import JOIN_KINDS, JoinKind, JoinRequest
+from veil.chain.queries import estimate_gas
 from veil.chain.records import InvitationStatus
 from veil.chain.transactions.receipts import SentReceipt
 from veil.errors import Conflict, NotFound
@@ -183,8 +183,7 @@ class Council:
 
     async def estimate(self, sender: Address, call: ContractCall) -> int:
         """Returns the gas that ``sender`` would need for ``call``. Raises the call's error."""
-        asked = {"from": sender, "to": call.to, "data": "0x" + call.data.hex()}
-        return int(await reach(self._chain.endpoints, lambda rpc: rpc.call(str, "eth_estimateGas", asked), call=call.data), 16)
+        return await estimate_gas(self._chain.endpoints, call.to, call.data, sender=sender)
 
     async def _cast(self, data: bytes, effect_gas: int) -> SentReceipt:
         """Sends a vote with gas for its effect: another vote in the same block can make it the deciding one."""

@@ -13,12 +13,12 @@ from eth_hash.auto import keccak
 from eth_utils.address import to_checksum_address
 from tenacity import retry, retry_if_exception_type, stop_after_delay, wait_random
 
-from veil.chain.contract import Contract
+from veil.chain.contract import Contract, code_creation, web3_of
 from veil.chain.endpoints.endpoint import reach
 from veil.chain.endpoints.failover import Endpoints
 from veil.chain.events import logs
 from veil.chain.events.plain_logs import PlainLogs
-from veil.chain.governance.deploy import CODE, NOWHERE, check_chain, code_creation, proxy_creation, sending, timelock_creation
+from veil.chain.governance.deploy import CODE, NOWHERE, check_chain, proxy_creation, sending, timelock_creation
 from veil.chain.governance.released_code import CHANNEL_DOMAIN, is_made_by
 from veil.chain.governance.time_to_leave import DELAY_S
 from veil.chain.organisation_names import name_word
@@ -86,14 +86,15 @@ async def found_registry(
         await check_chain(sender.endpoints)
         await _create(sender, deployer.address, creations)
         contract = Contract(sender.endpoints, registry)
-        if await contract.read_plain("council") == NOWHERE:
-            chain_id = int(await reach(sender.endpoints, lambda one: one.call(str, "eth_chainId")), 16)
+        if await contract.read("council") == NOWHERE:
+            web3 = await web3_of(sender.endpoints)
+            chain_id = await web3.eth.chain_id
             proof = prove_possession(founder.identity, cluster_id(chain_id, registry), founder.account)
             first = (0, name, founder.identity.peer_id, founder.account, proof)
             content = write_policy(changed(policy, {"finality": finality or ""}))
-            if await contract.read_plain("getClusterPolicy") != content:
+            if await contract.read("getClusterPolicy") != content:
                 await sender.send(registry, contract.encode("setClusterPolicy", content))
-            if not await contract.read_plain("isRestricted"):
+            if not await contract.read("isRestricted"):
                 await sender.send(registry, contract.encode("setRestricted", True))
             await sender.send(registry, contract.encode("found", council, timelock, first))
         block = await _first_block(sender.endpoints, registry)

@@ -15,8 +15,8 @@ from eth_abi.exceptions import DecodingError
 from eth_hash.auto import keccak
 from eth_utils.address import to_checksum_address
 
-from veil.chain.contract import registry_message
 from veil.chain.organisation_names import name_word
+from veil.chain.signed_messages import registry_message
 from veil.chain.transactions.signer import Signer
 from veil.errors import InvalidInput, Untrusted
 from veil.identity import Identity, cluster_id

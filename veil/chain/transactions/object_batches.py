@@ -16,10 +16,11 @@ from functools import cached_property
 from eth_abi.abi import decode as abi_decode
 
 from veil.chain import ports, reverts
-from veil.chain.contract import calldata
+from veil.chain.contract import calldata, routine_calldata
 from veil.chain.events import logs
 from veil.chain.transactions.batching import Batcher, closed
 from veil.chain.transactions.receipts import SentReceipt
+from veil.concurrency.task_set import TaskSet
 from veil.errors import Conflict, HeadMismatch, LimitExceeded, VeilError
 from veil.types import Generation, ObjectId
 
@@ -82,16 +83,14 @@ class Applying:
         self._ask = ask
         self._send = send
         self._batcher = Batcher(self._leave, most=OBJECTS_MAX, name="apply objects")
-        self._under_way: set[asyncio.Task[list[Generation | VeilError]]] = set()
+        self._under_way = TaskSet()
         self.takes_many = False
         """True if the registry has ``applyObjects``."""
 
     async def close(self) -> None:
         """Stops applying. What was sent may still be mined; callers that wait for it get ChainUnavailable."""
         await self._batcher.close()
-        for transaction in self._under_way:
-            transaction.cancel()
-        await asyncio.gather(*self._under_way, return_exceptions=True)
+        await self._under_way.close()
 
     async def __call__(self, wanted: Application) -> Generation:
         """Applies the object, and returns its new generation.
@@ -133,9 +132,7 @@ class Applying:
         for indices in _each_once(wanted):
             left = asyncio.Event()
             carried = [wanted[index] for index in indices]
-            transaction = asyncio.create_task(self._carry(carried, left), name=f"apply {len(carried)} objects")
-            self._under_way.add(transaction)
-            transaction.add_done_callback(self._under_way.discard)
+            transaction = self._under_way.start(self._carry(carried, left), name=f"apply {len(carried)} objects")
             await left.wait()
             places |= {index: _Place(transaction, place) for place, index in enumerate(indices)}
         return [places[index] for index in range(len(wanted))]
@@ -218,8 +215,8 @@ def _each_once(wanted: Sequence[Application]) -> list[list[int]]:
 
 
 def no_objects() -> bytes:
-    """Returns a call that only a registry with ``applyObjects`` answers."""
-    return _call([])
+    """Returns a call that only a registry with ``applyObjects`` answers. Every node makes it when it starts."""
+    return routine_calldata("applyObjects", [])
 
 
 def _call(wanted: Sequence[Application]) -> bytes:

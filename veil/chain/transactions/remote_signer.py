@@ -16,7 +16,6 @@ from hexbytes import HexBytes
 
 from veil.chain.accounts import Account, TypedTransaction, encode_typed_data
 from veil.chain.endpoints.rpc import Rpc, RpcRefused
-from veil.chain.transactions.signer import LEGACY_V
 from veil.errors import ChainUnavailable, ConfigInvalid, SignatureInvalid
 from veil.types import Address
 
@@ -31,6 +30,9 @@ _TYPED = ("eth_signTypedData", "eth_signTypedData_v4", "account_signTypedData")
 
 _SIGNED_FIELDS = ("chainId", "data", "gas", "gasPrice", "maxFeePerGas", "maxPriorityFeePerGas", "nonce", "to", "value")
 _LEGACY_FIELDS = ("nonce", "gasPrice", "gas", "to", "value", "data")
+
+LEGACY_V = 35
+"""What a transaction with one price adds to the signature's v and twice the chain's id (EIP-155)."""
 
 METHOD_NOT_FOUND = -32601
 

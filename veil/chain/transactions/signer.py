@@ -5,19 +5,12 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, Protocol
 
-import rlp  # type: ignore[import-untyped]
-from eth_hash.backends.pysha3 import keccak256 as keccak
 from eth_keys.datatypes import PrivateKey
+from eth_utils.address import to_checksum_address
 from eth_utils.exceptions import ValidationError
 
 from veil.errors import ConfigInvalid
 from veil.types import Address, Secret
-
-DYNAMIC_FEE = b"\x02"
-"""What a transaction with EIP-1559's fees begins with (EIP-2718)."""
-
-LEGACY_V = 35
-"""What a transaction with one price adds to the signature's v and twice the chain's id (EIP-155)."""
 
 
 class Signer(Protocol):
@@ -50,7 +43,7 @@ class LocalSigner:
 
     @cached_property
     def _account(self) -> Any:
-        """Returns the key as eth_account has it, which transactions do without."""
+        """Returns the key as eth_account has it. A process that signs nothing does without that library."""
         from veil.chain.accounts import Account
 
         return Account.from_key(self._key.to_bytes())
@@ -83,18 +76,11 @@ class LocalSigner:
         """Does nothing: a key in memory always signs."""
 
     async def sign_transaction(self, transaction: dict[str, Any]) -> bytes:
-        """Assembles and signs the transaction itself: eth_account takes ten times as long, and a burst is signed in one go."""
-        to = bytes.fromhex(transaction["to"][2:]) if transaction.get("to") else b""
-        what = [transaction["gas"], to, transaction["value"], bytes(transaction["data"])]
-        chain = transaction["chainId"]
-        if "gasPrice" in transaction:
-            fields = [transaction["nonce"], transaction["gasPrice"], *what]
-            signature = self._key.sign_msg_hash(keccak(rlp.encode([*fields, chain, 0, 0])))
-            return bytes(rlp.encode([*fields, 2 * chain + LEGACY_V + signature.v, signature.r, signature.s]))
-        fees = [transaction["maxPriorityFeePerGas"], transaction["maxFeePerGas"]]
-        fields = [chain, transaction["nonce"], *fees, *what, []]
-        signature = self._key.sign_msg_hash(keccak(DYNAMIC_FEE + rlp.encode(fields)))
-        return DYNAMIC_FEE + bytes(rlp.encode([*fields, signature.v, signature.r, signature.s]))
+        # eth_account takes the sender from the key and the type from the fees, and refuses an explicit type 0.
+        fields = {name: value for name, value in transaction.items() if name not in ("from", "type", "to")}
+        if transaction.get("to"):
+            fields["to"] = to_checksum_address(transaction["to"])
+        return bytes(self._account.sign_transaction(fields).raw_transaction)
 
     async def sign_typed(self, message: dict[str, Any]) -> bytes:
         return bytes(self._account.sign_typed_data(full_message=message).signature)

@@ -86,7 +86,7 @@ def _operators(projection: "Projection", peer: "PeerId") -> "dict[Address, Addre
 
 
 async def _message(chain: "RegistryChain", peer: "PeerId", incarnation: int) -> dict[str, Any]:
-    from veil.chain.contract import mark_down_message
+    from veil.chain.signed_messages import mark_down_message
 
     chain_id = int(await chain.endpoints.current().call(str, "eth_chainId"), 16)
     message = mark_down_message(chain_id, chain.registry, peer, incarnation)
@@ -97,7 +97,7 @@ async def _mark(
     chain: "RegistryChain", peer: "PeerId", incarnation: int, signatures: Sequence[bytes], operators: "dict[Address, Address]"
 ) -> dict[str, Any]:
     """Collects the signatures, with that of the command's own account unless it prints a call, and marks if they are enough."""
-    from veil.chain.contract import contract_of
+    from veil.chain.signed_messages import contract_of
     from veil.errors import Forbidden
     from veil.identity import peer_id_text
 

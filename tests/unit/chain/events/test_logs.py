@@ -11,12 +11,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from veil.chain import artifacts, ports, reverts
-from veil.chain.contract import by_signer, mark_down_message
 from veil.chain.endpoints import failover
 from veil.chain.endpoints.rpc import LogEntry
 from veil.chain.events import logs
 from veil.chain.events.logs import RawLog
 from veil.chain.ports import EMPTY_HEAD, NODE_STATUSES, RegistryHead
+from veil.chain.signed_messages import by_signer, mark_down_message
 from veil.chain.transactions.signer import LocalSigner
 from veil.errors import Conflict, Forbidden, HeadMismatch, Refused
 from veil.types import Address, PeerId, Secret

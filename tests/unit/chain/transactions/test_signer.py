@@ -1,31 +1,20 @@
-"""Transactions signed here are byte for byte those of eth_account."""
-
-import random
+"""A key in memory signs transactions in the form that the sender gives them."""
 
 import pytest
 from eth_account import Account
 
+from veil.chain.transactions.fees import Fees
 from veil.chain.transactions.signer import LocalSigner
-from veil.types import Secret
 
 pytestmark = pytest.mark.unit
 
 
-@pytest.mark.parametrize("fees", [("maxFeePerGas", "maxPriorityFeePerGas"), ("gasPrice",)])
-@pytest.mark.parametrize("to", ["0x" + "22" * 20, None])
-async def test_a_signed_transaction_is_that_of_eth_account(to: str | None, fees: tuple[str, ...]) -> None:
-    drawn = random.Random(7)
-    for size in (0, 1, 55, 56, 700):
-        key = drawn.randbytes(32)
-        transaction = {
-            **({"type": 2} if len(fees) == 2 else {}),
-            "chainId": drawn.randrange(1, 2**32),
-            "nonce": drawn.choice([0, 1, 127, 128, 70_000]),
-            "gas": drawn.randrange(21_000, 10**7),
-            **{name: drawn.choice([0, 1, 10**9, drawn.randrange(1, 2**70)]) for name in fees},
-            "value": drawn.choice([0, 10**18]),
-            "data": drawn.randbytes(size),
-            **({"to": to} if to else {}),
-        }
-        theirs = Account.from_key(key).sign_transaction(transaction).raw_transaction
-        assert await LocalSigner(Secret(key)).sign_transaction({**transaction, "from": "whoever"}) == bytes(theirs)
+@pytest.mark.parametrize("fees", [Fees(7, 1), Fees(0, None)])
+@pytest.mark.parametrize("to", ["0x" + "ab" * 20, None])
+async def test_calls_and_deployments_are_signed_with_either_kind_of_fees(to: str | None, fees: Fees) -> None:
+    signer = LocalSigner.generate()
+    transaction = {**fees.fields, "chainId": 5, "nonce": 0, "gas": 21_000, "value": 0, "data": b"data", "from": signer.address}
+    raw = await signer.sign_transaction(transaction | ({"to": to} if to else {}))
+    assert Account.recover_transaction(raw) == signer.address
+    assert raw.startswith(b"\x02") == (fees.tip is not None)
+    assert (b"\xab" * 20 in raw) == (to is not None)
