@@ -35,15 +35,14 @@ def test_every_verb_and_group_is_there_and_has_help() -> None:
     assert all(f"{title}:" in listed.output.splitlines() for title in SECTIONS)
 
 
-def test_a_valid_manifest_needs_no_heavy_library() -> None:
-    """Loading jsonschema takes longer than checking a hundred manifests."""
+def test_a_valid_manifest_is_checked_by_jsonschema_and_needs_no_cryptography() -> None:
     code = (
         "import sys; from veil.cli.main import run\n"
         "print(run(['apply', '--dry-run=client', '-f', 'manifests/namespace.yaml', '-f', 'manifests/web.yaml']))\n"
         "print({'jsonschema', 'nacl'} & sys.modules.keys())"
     )
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True, cwd=Path(__file__).parents[3])
-    assert done.stdout.splitlines()[-2:] == ["0", "set()"]
+    assert done.stdout.splitlines()[-2:] == ["0", "{'jsonschema'}"]
 
 
 def _ending(command: str) -> subprocess.CompletedProcess[str]:

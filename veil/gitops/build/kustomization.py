@@ -13,7 +13,7 @@ from veil.gitops.build.problems import Problems, invalid
 from veil.gitops.build.tree import EntryKind
 from veil.manifest.schemas import schema
 from veil.manifest.validation.explain import explain
-from veil.manifest.validation.quick_check import conforms
+from veil.manifest.validation.schema_errors import conforms, schema_errors
 from veil.manifest.values.located import Located, Path
 
 NAMES = ("kustomization.yaml", "kustomization.yml", "Kustomization")
@@ -118,9 +118,6 @@ def _errors(located: Located) -> Iterator[FieldError]:
     for field in [field for field in said if field in _ELSEWHERE]:
         if said.pop(field) not in ([], {}):
             yield located.error((field,), f"is not supported: {_ELSEWHERE[field]}")
-    if not conforms(said, schema("Kustomization")):
-        from veil.manifest.validation.schema_errors import schema_errors
-
-        checked = replace(located, value=said)
-        for error in schema_errors(said, "Kustomization"):
-            yield from explain(checked, tuple(error.absolute_path), error)
+    checked = replace(located, value=said)
+    for error in schema_errors(said, "Kustomization"):
+        yield from explain(checked, tuple(error.absolute_path), error)

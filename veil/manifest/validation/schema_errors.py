@@ -1,49 +1,54 @@
-"""Returns what jsonschema finds in an object that may not be what its schema says."""
+"""Validates objects against their schemas with jsonschema.
+
+The library is imported for the first object: a node that only runs other members' work validates none.
+"""
 
 from collections.abc import Iterator
 from functools import cache
-from typing import Any
-
-import jsonschema
-from jsonschema.exceptions import ValidationError
-from jsonschema.validators import extend
+from typing import TYPE_CHECKING, Any
 
 from veil.errors import InvalidInput
 from veil.manifest.schemas import Schema, schema
 from veil.manifest.validation.formats import FORMATS, pattern
 
+if TYPE_CHECKING:
+    from jsonschema import ValidationError
+
 MESSAGE_MAX_CHARS = 300
 """How much of what a wrong value's own parser says is repeated."""
 
 
-def schema_errors(obj: dict[str, Any], kind: str) -> list[ValidationError]:
+def schema_errors(obj: dict[str, Any], kind: str) -> "list[ValidationError]":
     """Returns every error, in the library's own form; none for a valid object."""
-    return list(_validator(kind).iter_errors(obj))
+    return list(_validator_class()(schema(kind)).iter_errors(obj))
 
 
-def _pattern(validator: Any, text: str, instance: Any, part: Schema) -> Iterator[ValidationError]:
-    if isinstance(instance, str) and not pattern(text).search(instance):
-        yield ValidationError("does not match")
+def conforms(value: Any, part: Schema | bool) -> bool:
+    """True if ``value`` is valid by ``part`` of a schema."""
+    return bool(_validator_class()(part).is_valid(value))
 
 
-def _format(validator: Any, name: str, instance: Any, part: Schema) -> Iterator[ValidationError]:
-    if isinstance(instance, bool) or not isinstance(instance, (str, int, float)):
-        return
-    try:
-        FORMATS[name](instance)
-    except InvalidInput as error:
-        yield ValidationError(error.message[:MESSAGE_MAX_CHARS])
+@cache
+def _validator_class() -> Any:
+    """Returns jsonschema's validator with Veil's patterns and formats, and for which 1.0 is no integer."""
+    from jsonschema import Draft202012Validator, ValidationError, validators
+
+    def check_pattern(validator: Any, text: str, instance: Any, part: Schema) -> Iterator[ValidationError]:
+        if isinstance(instance, str) and not pattern(text).search(instance):
+            yield ValidationError("does not match")
+
+    def check_format(validator: Any, name: str, instance: Any, part: Schema) -> Iterator[ValidationError]:
+        if isinstance(instance, bool) or not isinstance(instance, (str, int, float)):
+            return
+        try:
+            FORMATS[name](instance)
+        except InvalidInput as error:
+            yield ValidationError(error.message[:MESSAGE_MAX_CHARS])
+
+    types = Draft202012Validator.TYPE_CHECKER.redefine("integer", _is_integer)
+    keywords = {"pattern": check_pattern, "format": check_format}
+    return validators.extend(Draft202012Validator, keywords, type_checker=types)  # type: ignore[no-untyped-call]
 
 
 def _is_integer(checker: Any, instance: Any) -> bool:
     return isinstance(instance, int) and not isinstance(instance, bool)
-
-
-@cache
-def _validator(kind: str) -> Any:
-    base: Any = jsonschema.Draft202012Validator
-    types = base.TYPE_CHECKER.redefine("integer", _is_integer)
-    extended: Any = extend(  # type: ignore[no-untyped-call]
-        base, {"pattern": _pattern, "format": _format}, type_checker=types
-    )
-    return extended(schema(kind))

@@ -8,7 +8,7 @@ say (unique names, limits that are no less than requests, room in the public env
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from copy import deepcopy
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from veil.errors import FieldError, ManifestInvalid
 from veil.kube_rules.selectors import dig
@@ -20,15 +20,12 @@ from veil.manifest.kubernetes.shared_names import written_as
 from veil.manifest.parse import ANY_FILE, FileLimits, load
 from veil.manifest.schemas import API_VERSION, DEFAULT_NAMESPACE, KINDS, ROLE_KINDS, Schema, identity_of, is_namespaced, schema
 from veil.manifest.validation.explain import explain, near, shown
-from veil.manifest.validation.quick_check import conforms
 from veil.manifest.validation.roles import NO_TOKENS, read_role
 from veil.manifest.validation.rules import broken_rules
+from veil.manifest.validation.schema_errors import schema_errors
 from veil.manifest.values.located import Located
 from veil.manifest.values.whole_figures import with_whole_figures
 from veil.types import Obj
-
-if TYPE_CHECKING:
-    from jsonschema.exceptions import ValidationError
 
 ERRORS_MAX = 50
 """How many errors of one file are told."""
@@ -253,20 +250,14 @@ def _errors(located: Located, kinds: Sequence[str], *, rules: bool) -> Iterator[
     is_other_form = wrong and any(form.kind == value.get("kind") for form in FORMS)
     if value.get("kind") not in kinds or is_other_form:
         return
-    found = [] if conforms(value, schema(value["kind"])) else _schema_errors(value)
-    for error in found:
+    errors = schema_errors(value, value["kind"])
+    for error in errors:
         path = tuple(error.absolute_path)
         if path not in (("apiVersion",), ("kind",)):
             yield from explain(located, path, error)
-    if rules and not found:
+    if rules and not errors:
         for path, message in broken_rules(value, in_file=bool(located.file)):
             yield located.error(path, message)
-
-
-def _schema_errors(value: Obj) -> "list[ValidationError]":
-    from veil.manifest.validation.schema_errors import schema_errors  # with jsonschema: only for what may be wrong
-
-    return schema_errors(value, value["kind"])
 
 
 def _wrong_type(located: Located, value: Obj, kinds: Sequence[str]) -> Iterator[FieldError]:

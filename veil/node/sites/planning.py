@@ -12,7 +12,7 @@ from veil.errors import InvalidInput
 from veil.manifest.network import http_routes
 from veil.manifest.network.ingresses import broken, hosts
 from veil.manifest.schemas import schema
-from veil.manifest.validation.quick_check import conforms
+from veil.manifest.validation.schema_errors import conforms
 from veil.node.sites.certified import end_of, names_in, pem_of
 from veil.services.state import Certificate, Site, SiteRoute
 from veil.types import Obj
