@@ -1,14 +1,23 @@
 """Makes the page of `veil.client` from its signatures and docstrings."""
 
 import ast
+import inspect
 import re
 from collections.abc import Iterator
 from pathlib import Path
 
 import veil.client
 from docs.reference.markdown import MADE, prose
+from veil.client import requests
 
 Definition = ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef
+
+RESULTS = {
+    "blocking_verb": "Obj",
+    "async_verb": "Obj",
+    "blocking_stream": "Iterator[bytes]",
+    "async_stream": "AsyncIterator[bytes]",
+}
 
 INTRODUCTION = f"""# The Python client
 
@@ -49,10 +58,20 @@ def _described(definition: Definition) -> Iterator[str]:
         return
     yield _docstring(definition)
     members = [f"- `{ast.unparse(node)}`" for node in definition.body if isinstance(node, ast.AnnAssign)]
-    for method in _public(definition):
+    for method in (*_verbs(definition), *_public(definition)):
         if not isinstance(method, ast.ClassDef):
             members.append(f"- `{_signature(method)}` {' '.join(_docstring(method).split())}".rstrip())
     yield "\n".join(members)
+
+
+def _verbs(client: ast.ClassDef) -> Iterator[Definition]:
+    """Yields the method that each line such as ``get = async_verb(requests.get)`` makes."""
+    for line in client.body:
+        if verb := re.fullmatch(r"(\w+) = (\w+)\(requests\.(\w+)\)", ast.unparse(line)):
+            name, maker, request = verb.groups()
+            source = inspect.getsource(getattr(requests, request)).replace("-> Call:", f"-> {RESULTS[maker]}:")
+            source = source.replace(f"def {request}(", f"{'async ' * maker.startswith('async')}def {name}(")
+            yield from _public(ast.parse(source))
 
 
 def _signature(function: ast.FunctionDef | ast.AsyncFunctionDef) -> str:

@@ -5,20 +5,21 @@ Asks the same as :class:`veil.client.blocking.BlockingClient` does. Safe for con
 
 import asyncio
 import io
-from collections.abc import AsyncGenerator, AsyncIterator, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator
 from typing import Any, Self
 
 import aiohttp
 import msgspec
 
 from veil.client import requests
+from veil.client._verbs import async_stream, async_verb
 from veil.client.answers import Change, change_of, error_of
 from veil.client.blocking import REQUEST_TIMEOUT_S, WATCH_QUIET_MAX_S, unavailable
 from veil.client.connections import ALIVE_PATH, LIFE_TIMES
 from veil.client.connectors import CONNECT_TIMEOUT_S, connector
 from veil.client.kinds import Obj, Resource
 from veil.client.kubeconfig import KubeConfig
-from veil.client.requests import MERGE, Call
+from veil.client.requests import Call
 from veil.errors import NotFound
 
 
@@ -47,8 +48,15 @@ class ApiClient:
 
     # verbs
 
-    async def get(self, resource: Resource, name: str, namespace: str = "") -> Obj:
-        return await self.send(requests.get(resource, name, namespace))
+    get = async_verb(requests.get)
+    list = async_verb(requests.listing)
+    create = async_verb(requests.create)
+    update = async_verb(requests.update)
+    apply = async_verb(requests.apply)
+    patch = async_verb(requests.patch)
+    delete = async_verb(requests.delete)
+    fits = async_verb(requests.fits)
+    logs = async_stream(requests.logs)
 
     async def find(self, resource: Resource, name: str, namespace: str = "") -> Obj | None:
         """As :meth:`get`, None when there is no such object."""
@@ -56,10 +64,6 @@ class ApiClient:
             return await self.get(resource, name, namespace)
         except NotFound:
             return None
-
-    async def list(self, resource: Resource, namespace: str = "", *, labels: str = "", fields: str = "") -> Obj:
-        """The list document: ``items`` and the ``metadata.resourceVersion`` to watch from."""
-        return await self.send(requests.listing(resource, namespace, labels=labels, fields=fields))
 
     async def watch(
         self,
@@ -87,65 +91,9 @@ class ApiClient:
         except (aiohttp.ClientError, OSError) as error:
             raise unavailable(self._config, error) from error
 
-    async def create(self, resource: Resource, obj: Obj, namespace: str = "", *, dry_run: bool = False) -> Obj:
-        return await self.send(requests.create(resource, obj, namespace, dry_run=dry_run))
+    # transport
 
-    async def update(
-        self, resource: Resource, obj: Obj, *, subresource: str = "", dry_run: bool = False, written_as: str = ""
-    ) -> Obj:
-        """Replace; fails with Conflict when the object's resourceVersion is not the current one."""
-        return await self.send(requests.update(resource, obj, subresource=subresource, dry_run=dry_run, written_as=written_as))
-
-    async def apply(
-        self, resource: Resource, obj: Obj, *, manager: str, force: bool = False, dry_run: bool = False, written_as: str = ""
-    ) -> Obj:
-        """Server-side apply."""
-        return await self.send(
-            requests.apply(resource, obj, manager=manager, force=force, dry_run=dry_run, written_as=written_as)
-        )
-
-    async def patch(
-        self, resource: Resource, name: str, change: Any, namespace: str = "", *, form: str = MERGE, subresource: str = ""
-    ) -> Obj:
-        """JSON merge patch, or another ``form`` of :mod:`veil.client.requests`."""
-        return await self.send(requests.patch(resource, name, change, namespace, form=form, subresource=subresource))
-
-    async def delete(self, resource: Resource, name: str, namespace: str = "", *, uid: str = "") -> Obj:
-        return await self.send(requests.delete(resource, name, namespace, uid=uid))
-
-    async def fits(self, objects: Sequence[Obj], namespace: str = "", *, timeout_s: float = 0) -> Obj:
-        """Returns a FitReview (:mod:`veil.client.fits`) of the workloads among ``objects``. Nothing is started or reserved.
-
-        ``timeout_s``: how long the node waits for the answer about each workload; 0 for its default.
-        """
-        return await self.send(requests.fits(objects, namespace, timeout_s=timeout_s))
-
-    # Many arguments: programs call it with these keywords, and `veil.client` stays compatible.
-    async def logs(
-        self,
-        resource: Resource,
-        name: str,
-        namespace: str,
-        *,
-        container: str = "",
-        follow: bool = False,
-        tail_lines: int | None = None,
-        since_s: int | None = None,
-        timestamps: bool = False,
-        previous: bool = False,
-    ) -> AsyncIterator[bytes]:
-        """Pieces of log as they come; with ``follow`` until the container is gone."""
-        call = requests.logs(
-            resource,
-            name,
-            namespace,
-            container=container,
-            follow=follow,
-            tail_lines=tail_lines,
-            since_s=since_s,
-            timestamps=timestamps,
-            previous=previous,
-        )
+    async def _pieces(self, call: Call) -> AsyncIterator[bytes]:
         timeout = aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_S)
         try:
             async with self._request(call, timeout) as response:
@@ -154,8 +102,6 @@ class ApiClient:
                     yield piece
         except (aiohttp.ClientError, OSError) as error:
             raise unavailable(self._config, error) from error
-
-    # transport
 
     async def send(self, call: Call) -> Obj:
         """One request, its JSON answer. It may take as long as the node gives signs of life (:mod:`veil.client.connections`)."""

@@ -6,7 +6,7 @@ Asks the same as :class:`veil.client.api.ApiClient` does. Not for concurrent use
 import http.client
 import ssl
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Self
@@ -14,6 +14,7 @@ from typing import Any, Self
 import msgspec
 
 from veil.client import requests
+from veil.client._verbs import blocking_stream, blocking_verb
 from veil.client.answers import Change, change_of, error_of, warning_of
 from veil.client.connections import ALIVE_PATH, ENDED, TlsConnection, UnixConnection, life_of
 from veil.client.kinds import Obj, Resource
@@ -68,8 +69,15 @@ class BlockingClient:
 
     # verbs
 
-    def get(self, resource: Resource, name: str, namespace: str = "", *, table: bool = False) -> Obj:
-        return self.send(requests.get(resource, name, namespace, table=table))
+    get = blocking_verb(requests.get)
+    list = blocking_verb(requests.listing)
+    create = blocking_verb(requests.create)
+    update = blocking_verb(requests.update)
+    apply = blocking_verb(requests.apply)
+    patch = blocking_verb(requests.patch)
+    delete = blocking_verb(requests.delete)
+    fits = blocking_verb(requests.fits)
+    logs = blocking_stream(requests.logs)
 
     def find(self, resource: Resource, name: str, namespace: str = "") -> Obj | None:
         """As :meth:`get`, None when there is no such object."""
@@ -77,10 +85,6 @@ class BlockingClient:
             return self.get(resource, name, namespace)
         except NotFound:
             return None
-
-    def list(self, resource: Resource, namespace: str = "", *, labels: str = "", fields: str = "", table: bool = False) -> Obj:
-        """The list document (or Table): ``items`` (or ``rows``) and the ``metadata.resourceVersion`` to watch from."""
-        return self.send(requests.listing(resource, namespace, labels=labels, fields=fields, table=table))
 
     def watch(
         self,
@@ -131,65 +135,6 @@ class BlockingClient:
             if left_s is None or left_s > quiet_s:
                 raise
 
-    def create(self, resource: Resource, obj: Obj, namespace: str = "", *, dry_run: bool = False) -> Obj:
-        return self.send(requests.create(resource, obj, namespace, dry_run=dry_run))
-
-    def apply(
-        self, resource: Resource, obj: Obj, *, manager: str, force: bool = False, dry_run: bool = False, written_as: str = ""
-    ) -> Obj:
-        """Server-side apply."""
-        return self.send(requests.apply(resource, obj, manager=manager, force=force, dry_run=dry_run, written_as=written_as))
-
-    def update(self, resource: Resource, obj: Obj) -> Obj:
-        """Replace; fails with Conflict when the object's resourceVersion is not the current one."""
-        return self.send(requests.update(resource, obj))
-
-    def patch(self, resource: Resource, name: str, change: Any, namespace: str = "") -> Obj:
-        """JSON merge patch."""
-        return self.send(requests.patch(resource, name, change, namespace))
-
-    def delete(
-        self, resource: Resource, name: str, namespace: str = "", *, uid: str = "", dry_run: bool = False, written_as: str = ""
-    ) -> Obj:
-        return self.send(requests.delete(resource, name, namespace, uid=uid, dry_run=dry_run, written_as=written_as))
-
-    def fits(self, objects: Sequence[Obj], namespace: str = "", *, timeout_s: float = 0) -> Obj:
-        """Returns a FitReview (:mod:`veil.client.fits`) of the workloads among ``objects``. Nothing is started or reserved.
-
-        ``timeout_s``: how long the node waits for the answer about each workload; 0 for its default.
-        """
-        return self.send(requests.fits(objects, namespace, timeout_s=timeout_s))
-
-    # Many arguments: programs call it with these keywords, and `veil.client` stays compatible.
-    def logs(
-        self,
-        resource: Resource,
-        name: str,
-        namespace: str,
-        *,
-        container: str = "",
-        follow: bool = False,
-        tail_lines: int | None = None,
-        since_s: int | None = None,
-        timestamps: bool = False,
-        previous: bool = False,
-    ) -> Iterator[bytes]:
-        """Pieces of log as they come; with ``follow`` until the container is gone."""
-        call = requests.logs(
-            resource,
-            name,
-            namespace,
-            container=container,
-            follow=follow,
-            tail_lines=tail_lines,
-            since_s=since_s,
-            timestamps=timestamps,
-            previous=previous,
-        )
-        with self._stream(call, None if follow else self._answer_timeout_s, patient=True) as response:
-            while piece := response.read1(PIECE_BYTES):
-                yield piece
-
     def version(self) -> Obj:
         return self.send(Call(method="GET", path="/version"))
 
@@ -211,6 +156,11 @@ class BlockingClient:
             raise error_of(code, text)
         answer: Obj = msgspec.json.decode(text)
         return answer
+
+    def _pieces(self, call: Call) -> Iterator[bytes]:
+        with self._stream(call, None if "follow" in call.query else self._answer_timeout_s, patient=True) as response:
+            while piece := response.read1(PIECE_BYTES):
+                yield piece
 
     def _exchange(self, call: Call) -> tuple[int, bytes]:
         if self._config.plugin is not None:

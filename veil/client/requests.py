@@ -60,7 +60,10 @@ def get(resource: Resource, name: str, namespace: str = "", *, subresource: str 
 
 
 def listing(resource: Resource, namespace: str = "", *, labels: str = "", fields: str = "", table: bool = False) -> Call:
-    """All objects of a kind; of every namespace when ``namespace`` is empty."""
+    """All objects of a kind; of every namespace when ``namespace`` is empty.
+
+    The answer has ``items`` (a Table has ``rows``), and the ``metadata.resourceVersion`` to watch from.
+    """
     return Call(
         method="GET",
         path=resource.path(namespace),
@@ -102,7 +105,7 @@ def create(resource: Resource, obj: Obj, namespace: str = "", *, dry_run: bool =
 
 
 def update(resource: Resource, obj: Obj, *, subresource: str = "", dry_run: bool = False, written_as: str = "") -> Call:
-    """Replace the object of that name; its resourceVersion, when it has one, must still be the current one."""
+    """Replace the object of that name; fails with Conflict if it has a resourceVersion that is not the current one."""
     meta = obj["metadata"]
     return Call(
         method="PUT",
@@ -113,6 +116,7 @@ def update(resource: Resource, obj: Obj, *, subresource: str = "", dry_run: bool
 
 
 def patch(resource: Resource, name: str, change: Any, namespace: str = "", *, form: str = MERGE, subresource: str = "") -> Call:
+    """A JSON merge patch, or a patch of another ``form``."""
     return Call(
         method="PATCH",
         path=resource.path(namespace, name, subresource),
@@ -162,7 +166,11 @@ def lending(change: Obj | None = None) -> Call:
 
 
 def fits(objects: Sequence[Obj], namespace: str = "", *, timeout_s: float = 0) -> Call:
-    """Asks whether the workloads among ``objects`` would fit. ``namespace`` is for objects that name none."""
+    """Asks whether the workloads among ``objects`` would fit. ``namespace`` is for objects that name none.
+
+    The answer is a FitReview (:mod:`veil.client.fits`). Nothing is started or reserved. ``timeout_s``: how long the node waits
+    for the answer about each workload; 0 for its default.
+    """
     return Call(
         method="POST",
         path=FITS_PATH,
@@ -171,7 +179,7 @@ def fits(objects: Sequence[Obj], namespace: str = "", *, timeout_s: float = 0) -
     )
 
 
-# Many arguments: it takes the keywords of both clients' `logs`, and `veil.client` stays compatible.
+# Many arguments: programs call it with these keywords, and `veil.client` stays compatible.
 def logs(
     resource: Resource,
     name: str,
@@ -184,6 +192,7 @@ def logs(
     timestamps: bool = False,
     previous: bool = False,
 ) -> Call:
+    """A container's log, in pieces as they come; with ``follow`` until the container is gone."""
     query = _options(container=container, follow=follow, sinceSeconds=since_s, timestamps=timestamps, previous=previous)
     if tail_lines is not None:
         query["tailLines"] = str(tail_lines)

@@ -16,6 +16,8 @@ from veil.client.kinds import Resource
 def client() -> Entries:
     found: Entries = {}
     for info in pkgutil.iter_modules(veil.client.__path__):
+        if info.name.startswith("_"):
+            continue
         module = importlib.import_module(f"veil.client.{info.name}")
         for name, value in vars(module).items():
             if isinstance(value, Resource) and module.__name__ == Resource.__module__:

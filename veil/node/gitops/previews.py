@@ -100,6 +100,8 @@ class _Sources(ApiClient):
         super().__init__(config)
         self._store = store
 
-    async def list(self, resource: Resource, namespace: str = "", *, labels: str = "", fields: str = "") -> Obj:
+    async def list(
+        self, resource: Resource, namespace: str = "", *, labels: str = "", fields: str = "", table: bool = False
+    ) -> Obj:
         items: list[Any] = self._store.list(resource.kind, namespace or None)
         return {"items": items}
