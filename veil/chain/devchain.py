@@ -23,6 +23,7 @@ from pathlib import Path
 import msgspec
 
 from veil.chain.endpoints.rpc import Rpc
+from veil.concurrency.retries import retrying
 from veil.durable import ORDINARY_MODE, replacing
 from veil.errors import ChainUnavailable, ConfigInvalid
 from veil.processes import subprocesses
@@ -171,19 +172,14 @@ class DevChain:
             file.write(json.dumps({"pid": self.pid, "port": self.port}).encode())
 
     async def _wait_ready(self) -> None:
-        deadline = self._clock.monotonic_s() + START_DEADLINE_S
         rpc = Rpc(self.rpc_url, deadline_s=2)
+        retry = retrying(ChainUnavailable, when=lambda _: self.running(), within_s=START_DEADLINE_S, first_s=0.02, most_s=0.02)
         try:
-            while True:
-                try:
-                    await rpc.call(str, "eth_chainId")
-                    return
-                except ChainUnavailable as error:
-                    if not self.running() or self._clock.monotonic_s() > deadline:
-                        raise ChainUnavailable(
-                            f"anvil did not come up on port {self.port}", hint=f"see {self._directory / 'anvil.log'}"
-                        ) from error
-                await asyncio.sleep(0.02)
+            await retry(rpc.call, str, "eth_chainId")
+        except ChainUnavailable as error:
+            raise ChainUnavailable(
+                f"anvil did not come up on port {self.port}", hint=f"see {self._directory / 'anvil.log'}"
+            ) from error
         finally:
             await rpc.close()
 

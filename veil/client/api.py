@@ -20,6 +20,7 @@ from veil.client.connectors import CONNECT_TIMEOUT_S, connector
 from veil.client.kinds import Obj, Resource
 from veil.client.kubeconfig import KubeConfig
 from veil.client.requests import Call
+from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import NotFound
 
 
@@ -39,9 +40,7 @@ class ApiClient:
         await self.close()
 
     async def close(self) -> None:
-        if self._living is not None:
-            self._living.cancel()
-            await asyncio.gather(self._living, return_exceptions=True)
+        await cancel_and_wait(self._living)
         if self._session is not None:
             await self._session.close()
             self._session = None

@@ -8,6 +8,7 @@ import aiohttp
 from veil.client.execs import CLOSE, open_socket
 from veil.client.kinds import INSTANCES
 from veil.client.kubeconfig import KubeConfig
+from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import ContainerFailed
 
 DATA, ERROR = 0, 1
@@ -35,8 +36,7 @@ async def forward(
                     writer.write(data)
                     await writer.drain()
         finally:
-            sending.cancel()
-            await asyncio.gather(sending, return_exceptions=True)
+            await cancel_and_wait(sending)
 
 
 async def _send(socket: aiohttp.ClientWebSocketResponse, reader: asyncio.StreamReader) -> None:

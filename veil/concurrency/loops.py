@@ -1,7 +1,7 @@
 """What fails is tried again after a pause that grows: :class:`Backoff` says how long, :func:`kept_up` restarts a task.
 
 :func:`kept_up` is for work that runs without end, such as reading a stream. Work that looks at a state, does what is missing and
-returns belongs in a :class:`veil.concurrency.work_queue.WorkQueue`.
+returns belongs in a :class:`veil.concurrency.work_queue.WorkQueue`. One operation is retried by :mod:`veil.concurrency.retries`.
 
 A task that ends by an unforeseen error leaves a node that looks alive and does not do its work; one that restarts at once fills
 the disk with tracebacks. Both log such an error with ``exc_info``, and the node makes a condition of it

@@ -16,6 +16,7 @@ from functools import partial
 from typing import Generic, NamedTuple, TypeVar
 
 from veil.concurrency.loops import Backoff
+from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import VeilError
 from veil.types import Random
 
@@ -87,9 +88,7 @@ class WorkQueue(Generic[K]):
             timer.cancel()
         self._timers.clear()
         running = list(self._running.values())
-        for task in running:
-            task.cancel()
-        await asyncio.gather(*running, return_exceptions=True)
+        await cancel_and_wait(*running)
 
     def add(self, key: K) -> None:
         """Has ``key`` handled now, or right after the look that is going on."""

@@ -9,6 +9,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 
 from veil.concurrency.deadlines import Deadline
+from veil.concurrency.task_set import cancel_and_wait
 
 
 @asynccontextmanager
@@ -35,6 +36,4 @@ async def call_deadline(silence_s: float, busy_max_s: float, ask_short: Callable
         finally:
             if later is not None:
                 later.cancel()
-            for task in looking:
-                task.cancel()
-            await asyncio.gather(*looking, return_exceptions=True)
+            await cancel_and_wait(*looking)

@@ -17,6 +17,7 @@ from typing import Any
 
 from veil.chain.endpoints.rpc import Call, Header, Rpc, RpcRefused
 from veil.concurrency.loops import kept_up
+from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import ChainUnavailable, ConfigInvalid, HeadMismatch
 from veil.types import Address, Clock, SystemClock
 
@@ -194,9 +195,7 @@ class Endpoints:
         self._watching = asyncio.create_task(kept_up("comparing RPC endpoints", self._watch))
 
     async def close(self) -> None:
-        if self._watching is not None:
-            self._watching.cancel()
-            await asyncio.gather(self._watching, return_exceptions=True)
+        await cancel_and_wait(self._watching)
         for one in self._all:
             await one.rpc.close()
 

@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from veil.chain.events.projector import follow
 from veil.chain.ports import BlockEvents, Chain
+from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import DeadlineExceeded
 from veil.store.projection import Projection
 from veil.store.writer import TooDeep
@@ -55,9 +56,7 @@ async def read_registry(chain: Chain, *, timeout_s: float = READ_TIMEOUT_S) -> P
             raise DeadlineExceeded(text, hint=error.hint) from error
         raise
     finally:
-        for task in (following, waiting):
-            task.cancel()
-        await asyncio.gather(following, waiting, return_exceptions=True)
+        await cancel_and_wait(following, waiting)
     return projection
 
 

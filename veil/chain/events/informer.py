@@ -33,6 +33,7 @@ from veil.chain.events.pace import PollPace
 from veil.chain.events.ranges import head_call, head_of
 from veil.chain.events.unproven import Unproven
 from veil.chain.ports import EMPTY_HEAD, Block, BlockEvents, ChainEvent, Finality, Finalized, RegistryHead, Rollback
+from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import ChainUnavailable, HeadMismatch
 from veil.store.collector import collector_paused
 from veil.types import Address
@@ -142,9 +143,7 @@ class Informer:
                     await (asyncio.sleep(HURRY_S) if 0 < cursor.unproven <= HURRIES else self._pace.pause())
         finally:
             cursor.ranges.forget()
-            for task in hearing:
-                task.cancel()
-            await asyncio.gather(*hearing, return_exceptions=True)
+            await cancel_and_wait(*hearing)
 
     def _hear_new_heads(self) -> list[asyncio.Task[None]]:
         """Subscribes where there is one endpoint: of several, the one that announces need not be the one that is read."""

@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Generic, TypeVar
 
+from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import ChainUnavailable, DeadlineExceeded
 
 Question = TypeVar("Question")
@@ -39,9 +40,7 @@ class Batcher(Generic[Question, Reply]):
     async def close(self) -> None:
         """Ends what is under way: callers that wait, or ask from now on, get ChainUnavailable."""
         self._closed = True
-        if self._asking is not None:
-            self._asking.cancel()
-            await asyncio.gather(self._asking, return_exceptions=True)
+        await cancel_and_wait(self._asking)
 
     async def __call__(self, question: Question) -> Reply:
         if self._closed:
