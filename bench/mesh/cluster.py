@@ -10,9 +10,9 @@ from pathlib import Path
 
 import psutil
 
+from bench.mesh.captures import read_capture
 from bench.mesh.wires import Wire, Wires
 from veil.identity import Identity
-from veil.mesh.capture import read_capture
 from veil.mesh.client import LibP2PMesh
 from veil.mesh.listening import Addressing
 from veil.mesh.messages import SWIM_PROTOCOL

@@ -12,6 +12,7 @@ from statistics import NormalDist
 import numpy as np
 
 from bench.parameters.keys import KeySet, LookUp
+from bench.parameters.pad_noise import narrow_noise_length
 from veil.fhe.encryption import product, vectors
 from veil.fhe.encryption.openings import PHASES
 from veil.fhe.encryption.publickey import PublicKey
@@ -66,7 +67,7 @@ def table_noise(key: PublicKey) -> float:
 
 def noisiest_product(key: PublicKey) -> float:
     """Returns the noise of a product of two pads that are both as noisy as their proofs allow."""
-    return PHASES * product.multiples_deviation() * parameters.narrow_noise_length(key) * math.sqrt(2)
+    return PHASES * product.multiples_deviation() * narrow_noise_length(key) * math.sqrt(2)
 
 
 def wrong(

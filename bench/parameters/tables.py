@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterable, Sequence
 
 from bench.parameters import joint, keys, noise
 from bench.parameters.keys import Encryption, KeySet
+from bench.parameters.pad_noise import narrow_noise_length
 from veil.fhe.circuits.keyset import SecurityBits
 from veil.fhe.circuits.spec import CircuitSpec, Parameters, circuits_of, lookups
 from veil.fhe.decryption import flooding
@@ -129,7 +130,7 @@ def proofs() -> str:
         "standard deviations of their blinds, in L": lambda one: _listed(bounds(one).widths),
         "W: the largest wave, in sqrt(N) standard deviations of its blind": lambda one: f"{bounds(one).amplitude:g}",
         "tries for a proof, on average": lambda one: f"{noise.proof_tries(bounds(one)):.1f}",
-        "length of a pad's noise, at most": lambda one: _power(parameters.narrow_noise_length(noise.public_key(one))),
+        "length of a pad's noise, at most": lambda one: _power(narrow_noise_length(noise.public_key(one))),
         "noise of a product of two such pads": lambda one: _power(noise.noisiest_product(noise.public_key(one))),
         "a look-up on that product is wrong once in": wrong,
     }

@@ -16,8 +16,6 @@ HOME_PEERS_MAX = 3
 COMMITTEE_MAX = 64
 """How many members the committee of a key epoch has at most."""
 
-EPOCH_AHEAD_MAX = 2**32
-"""How far the number of a new key epoch may be ahead of the last one."""
 
 PAUSE_MAX_S = 3 * 24 * 3600
 """How long a guardian's pause lasts unless it is ended."""
@@ -25,8 +23,6 @@ PAUSE_MAX_S = 3 * 24 * 3600
 TURN_S = 120
 """How long a turn of :meth:`veil.chain.ports.Chain.take_turn` is."""
 
-PERIOD_MAX_S = 365 * 24 * 3600
-"""How long an unbonding or resolving period is at most."""
 
 TERMS_NOTICE_S = 7 * 24 * 3600
 """How long stake terms with a longer period wait at least, if the registry holds ether."""

@@ -40,11 +40,6 @@ def organisation_role(organisation: Address) -> bytes:
     return bytes(keccak(abi_encode(["bytes32", "address"], [b"veil.organisation", organisation])))
 
 
-def note_subject(assignment: Digest) -> Digest:
-    """Returns the subject of a dispute over a note; no append and no leaf has the same."""
-    return Digest(bytes(keccak(abi_encode(["string", "bytes32"], ["note", assignment]))))
-
-
 class Right(IntFlag):
     """Says what an account that is not the owner may do in a namespace."""
 

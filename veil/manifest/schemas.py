@@ -56,7 +56,6 @@ HOMES_KINDS = (
 )
 """The kinds whose whole spec is sealed to the namespace's home nodes."""
 
-DEFAULT_REPLICAS = 1
 DEFAULT_STRATEGY = {"type": "RollingUpdate", "maxUnavailable": 0, "maxSurge": 1}
 """The strategy that a Workload has by its schema's defaults."""
 

@@ -7,21 +7,11 @@ production, where it would only fill the disk.
 """
 
 import struct
-from collections.abc import Iterator
 from pathlib import Path
-from typing import NamedTuple
 
 import cbor2
 
 from veil.types import PeerId
-
-
-class Captured(NamedTuple):
-    """One write to one receiver's stream."""
-
-    receiver: PeerId
-    protocol: str
-    content: bytes
 
 
 class Capture:
@@ -36,15 +26,3 @@ class Capture:
 
     def close(self) -> None:
         self._file.close()
-
-
-def read_capture(path: Path) -> Iterator[Captured]:
-    """All complete records of ``path``, in order."""
-    with path.open("rb") as file:
-        while len(head := file.read(4)) == 4:
-            (length,) = struct.unpack(">I", head)
-            record = file.read(length)
-            if len(record) < length:
-                return
-            receiver, protocol, content = cbor2.loads(record)
-            yield Captured(PeerId(receiver), protocol, content)

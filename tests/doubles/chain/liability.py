@@ -8,12 +8,15 @@ from eth_hash.auto import keccak
 
 from tests.doubles.chain.ledger import MEMBERS, NONE, Ledger, State, forbidden
 from veil.chain import ports
-from veil.chain.administration import PAUSE_MAX_S, PERIOD_MAX_S, TERMS_NOTICE_S
+from veil.chain.administration import PAUSE_MAX_S, TERMS_NOTICE_S
 from veil.chain.ports import ChainEvent, NodeStatus
-from veil.chain.records import Bond, Dispute, DisputeStatus, StakeTerms, note_subject, role_id
+from veil.chain.records import Bond, Dispute, DisputeStatus, StakeTerms, role_id
 from veil.errors import Conflict, InvalidInput, LimitExceeded, NotFound
 from veil.types import Address, Digest, PeerId, Shard
 from veil.wire.merkle import is_in
+
+PERIOD_MAX_S = 365 * 24 * 3600
+"""How long an unbonding or resolving period is at most."""
 
 NOBODY = Address("0x" + "0" * 40)
 
@@ -296,3 +299,8 @@ def _close(state: State, dispute: Digest, status: DisputeStatus) -> tuple[ChainE
         state.credit(found.by, found.bond_wei)
     accused = found.accused
     return state.emit(lambda rv: ports.DisputeClosed(rv=rv, dispute=dispute, accused=accused, status=status)), found
+
+
+def note_subject(assignment: Digest) -> Digest:
+    """Returns the subject of a dispute over a note; no append and no leaf has the same."""
+    return Digest(bytes(keccak(abi_encode(["string", "bytes32"], ["note", assignment]))))

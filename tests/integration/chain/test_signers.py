@@ -12,6 +12,7 @@ from aiohttp import web
 from eth_account import Account
 from eth_account.messages import encode_typed_data
 
+from tests.doubles.keystores import save_keystore
 from tests.doubles.ports import free_port
 from tests.waiting import ENOUGH_S
 from veil.chain.client import RegistryChain
@@ -19,7 +20,7 @@ from veil.chain.devchain import find_anvil
 from veil.chain.endpoints.rpc import Rpc
 from veil.chain.governance.deploy import deploy_registry
 from veil.chain.signed_messages import mark_down_message, signer_of
-from veil.chain.transactions.keystore import RAW_KEY, open_signer, save_keystore, signer_of_environment
+from veil.chain.transactions.keystore import RAW_KEY, open_signer, signer_of_environment
 from veil.chain.transactions.remote_signer import RemoteSigner
 from veil.chain.transactions.signer import LocalSigner
 from veil.errors import ChainUnavailable, ConfigInvalid, Forbidden, SignatureInvalid
@@ -216,8 +217,6 @@ def test_a_written_keystore_is_read_again(tmp_path: Path) -> None:
     assert open_signer(path, ask=lambda _: "a passphrase").address == signer.address
     save_keystore(signer, tmp_path / "lines.json", "two\nlines")
     assert open_signer(tmp_path / "lines.json", ask=lambda _: "two\nlines").address == signer.address
-    with pytest.raises(FileExistsError):
-        save_keystore(signer, path, "another")
 
 
 def test_raw_keys_in_a_file_and_in_the_environment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -7,13 +7,13 @@ import numpy as np
 import pytest
 from msgspec import structs
 
+from bench.parameters.pad_noise import narrow_noise_length
 from tests.integration.fhe.circuits import OF_TODAY
 from veil.fhe.circuits import clear
 from veil.fhe.encoding import default_encoding
 from veil.fhe.encryption import selection, vectors
 from veil.fhe.encryptor import PublicKeyEncryptor
 from veil.fhe.evaluation.evaluator import ChildEvaluator
-from veil.fhe.pads.parameters import narrow_noise_length
 from veil.types import Figures
 
 pytestmark = [pytest.mark.fhe, pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(240)]

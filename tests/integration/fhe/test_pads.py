@@ -5,13 +5,13 @@ import random
 import numpy as np
 import pytest
 
+from bench.parameters.pad_noise import noise_max
 from tests.integration.fhe.circuits import OF_TODAY
 from veil.fhe.circuits import clear
 from veil.fhe.encoding import default_encoding
 from veil.fhe.encryption import vectors
 from veil.fhe.evaluation.evaluator import ChildEvaluator
 from veil.fhe.pads.difference import add, difference
-from veil.fhe.pads.parameters import noise_max
 from veil.types import Figures
 
 pytestmark = [pytest.mark.fhe, pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(240)]

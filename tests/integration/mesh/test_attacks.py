@@ -14,11 +14,11 @@ from libp2p.peer.id import ID
 from libp2p.security.insecure.transport import PLAINTEXT_PROTOCOL_ID, InsecureTransport
 from multiaddr.multiaddr import Multiaddr
 
+from bench.mesh.captures import read_capture
 from tests.integration.mesh import sites
 from tests.waiting import ENOUGH_S
 from veil.errors import DeadlineExceeded, MeshUnavailable, Untrusted
 from veil.identity import Identity, peer_id_text
-from veil.mesh.capture import read_capture
 from veil.mesh.client import LibP2PMesh
 from veil.mesh.control import Ask
 from veil.mesh.messages import BLOB_PROTOCOL, REQUEST_PROTOCOL, SWIM_PROTOCOL

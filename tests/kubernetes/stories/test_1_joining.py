@@ -8,11 +8,11 @@ import tarfile
 import pytest
 
 from bench.kubernetes.enforcement import is_enforcing
+from tests.doubles.keystores import save_keystore
 from tests.kubernetes.stories.grounds import PLAIN
 from tests.kubernetes.stories.member import NAME, NAMESPACE, PAGE_DEADLINE_S, ClusterOperator
 from tests.kubernetes.stories.tenant import Tenant, copies, on, workload
 from tests.kubernetes.stories.waiting import until
-from veil.chain.transactions.keystore import save_keystore
 from veil.chain.transactions.signer import LocalSigner
 from veil.client.kinds import NODES
 

@@ -9,9 +9,6 @@ from typing import Protocol
 from veil.identity import Identity
 from veil.types import ClusterId, PeerId
 
-POST_NAME = r"[a-z0-9][a-z0-9.-]{0,79}"
-"""Every post's name matches this, so that it can be the name of a file."""
-
 PATIENCE_S = 30 * 60.0
 """How long a dealer waits for one step. The longest is the check of a run of five dealers: minutes on a slow core."""
 

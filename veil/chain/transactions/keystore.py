@@ -62,14 +62,6 @@ def signer_of_environment() -> Signer | None:
         raise ConfigInvalid(f"{RAW_KEY}: not a secp256k1 key", hint="64 hexadecimal digits") from error
 
 
-def save_keystore(signer: LocalSigner, path: Path, passphrase: str) -> None:
-    """Writes ``signer``'s key encrypted (scrypt), readable by its owner only. Never overwrites."""
-    text = json.dumps(signer.encrypted(passphrase))
-    descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-    with os.fdopen(descriptor, "w") as file:
-        file.write(text + "\n")
-
-
 def _passphrase(path: Path, file: Path | None, ask: Callable[[str], str] | None) -> str:
     if file is not None:
         try:

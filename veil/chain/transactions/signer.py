@@ -68,10 +68,6 @@ class LocalSigner:
         with os.fdopen(descriptor, "w") as file:
             file.write(self._key.to_bytes().hex() + "\n")
 
-    def encrypted(self, passphrase: str) -> dict[str, Any]:
-        """Returns the key as an Ethereum keystore (version 3, scrypt)."""
-        return dict(self._account.encrypt(passphrase))
-
     async def check(self) -> None:
         """Does nothing: a key in memory always signs."""
 

@@ -7,6 +7,7 @@ import pytest
 from eth_abi.abi import encode as abi_encode
 from eth_hash.auto import keccak
 
+from tests.doubles.chain.liability import note_subject
 from tests.integration.chain.conformance.setting import PROOF, TERMS, Bench, digest, join, peer, replay
 from veil.chain.governance.disputes import read_disputes
 from veil.chain.ports import (
@@ -16,7 +17,7 @@ from veil.chain.ports import (
     NodeStatus,
     NodeStatusChanged,
 )
-from veil.chain.records import DisputeStatus, note_subject
+from veil.chain.records import DisputeStatus
 from veil.errors import Conflict, Forbidden, InvalidInput, LimitExceeded, NotFound
 from veil.types import Digest, Shard
 from veil.wire.merkle import proof_of, root_of

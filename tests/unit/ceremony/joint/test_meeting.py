@@ -15,11 +15,11 @@ from veil.ceremony.joint.failures import DealerLeft, DealersMissing, TermsDiffer
 from veil.ceremony.joint.files import forget_abandoned, unfinished_epoch
 from veil.ceremony.joint.lifecycle import give_up
 from veil.ceremony.joint.limits import GREETING_MAX_BYTES, RUNS_MAX
-from veil.ceremony.joint.ports import POST_NAME
 from veil.errors import ConfigInvalid, Conflict
 from veil.wire.codec import encode
 from veil.wire.dealers import check_dealers
 from veil.wire.peers.joint_ceremony import CeremonyTerms, DealerGreeting, DealerHello
+from veil.wire.peers.posts import NAME as POST_NAME
 
 pytestmark = pytest.mark.looptime
 

@@ -5,11 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from veil.ceremony.joint.ports import POST_NAME
 from veil.ceremony.post.shelf import KEPT_S, PostShelf
 from veil.errors import InvalidInput, StorageUnavailable
 from veil.types import PeerId
-from veil.wire.peers.posts import NAME, PostQuestion
+from veil.wire.peers.posts import PostQuestion
 
 ANNA, BERT, CARL = (PeerId(bytes([number]) * 32) for number in (1, 2, 3))
 
@@ -17,10 +16,6 @@ ANNA, BERT, CARL = (PeerId(bytes([number]) * 32) for number in (1, 2, 3))
 def read(shelf: PostShelf, name: str, reader: PeerId, offset: int = 0, size_bytes: int = 100) -> bytes | None:
     piece = shelf.piece(PostQuestion(name=name, offset=offset, size_bytes=size_bytes), reader)
     return None if piece is None else piece.data
-
-
-def test_the_wire_takes_the_names_that_the_protocol_gives() -> None:
-    assert rf"^{POST_NAME}\Z" == NAME
 
 
 def test_a_post_is_for_its_readers(tmp_path: Path) -> None:

@@ -9,6 +9,7 @@ import numpy as np
 import pytest
 from msgspec import structs
 
+from bench.parameters.pad_noise import narrow_noise_length
 from tests.unit.fhe.committee import KEY, SECRET
 from tests.unit.fhe.pads.verifier import Answer, accepts
 from veil.errors import CiphertextInvalid
@@ -191,7 +192,7 @@ def test_the_figures_are_those_that_the_argument_needs(
     # What can be extracted, times the secret and the key's error: the noise of a whole pad as one vector
     error = (key.b - ring.negacyclic_product(key.a, SECRET)).view(np.int64)
     met = (math.sqrt(float((error.astype(float) ** 2).sum())), math.sqrt(float(SECRET.sum())), 1.0)
-    noise = parameters.narrow_noise_length(key)
+    noise = narrow_noise_length(key)
     assert sum(2 * wave * length for wave, length in zip(bounds.waves_max, met, strict=True)) < noise
     assert noise < 2.0**noise_log2 < 2.0**58, "so a pad has one table"
 

@@ -7,6 +7,7 @@ import msgspec
 import numpy as np
 import pytest
 
+from bench.parameters.pad_noise import noise_max
 from tests.unit.fhe.committee import KEY, SECRET
 from tests.unit.fhe.pads.verifier import Answer, accepts, accepts_batch
 from veil.errors import CiphertextInvalid
@@ -198,7 +199,7 @@ def test_the_figures_are_those_that_the_argument_needs() -> None:
     assert 2.6 < math.exp(-kept) < 2.8, "tries for a proof"
     assert (1 - math.exp(kept)) ** parameters.TRIES_MAX < 2.0**-190
 
-    noise = parameters.noise_max(KEY)
+    noise = noise_max(KEY)
     error = np.abs((KEY.b - ring.negacyclic_product(KEY.a, SECRET)).view(np.int64)).sum()
     assert 2.0 ** (parameters.R_LOG2 + 1) * error + 2.0 ** (parameters.MASK_ERROR_LOG2 + 1) * SECRET.sum() < noise < 2**54.2
     deviations = 9.2  # of what a look-up reads are 2^58: p_error 2^-64
