@@ -233,7 +233,10 @@ class FakeRuntime:
 
     async def images(self) -> list[Image]:
         self.machine.enter("images")
-        return [Image(name=str(parse_reference(name)), pulled=name in self.machine.pulled) for name in self.machine.images]
+        return [
+            Image(name=str(parse_reference(name)), pulled=name in self.machine.pulled, digests=(digest,))
+            for name, digest in self.machine.images.items()
+        ]
 
     async def image_bytes(self, name: str) -> int:
         self.machine.enter("image_bytes", name)

@@ -43,6 +43,7 @@ from veil.agent.warnings import InstanceWarnings
 from veil.concurrency.loops import kept_up, on_beat
 from veil.concurrency.work_queue import WorkQueue
 from veil.errors import DeadlineExceeded, RuntimeUnavailable, VeilError
+from veil.runtime.images.reference import in_scope
 from veil.runtime.ports import EventKind, Runtime
 from veil.types import Clock, Figures, Random, ReplicaKey, SystemRandom
 from veil.wire.peers.containers import ContainerReport
@@ -283,7 +284,8 @@ class Agent:
         for desired in [desired for key, desired in self._assignments.all().items() if not self._evictions.rests(key)]:
             for kind in ("containers", "initContainers"):
                 listed = desired.spec.get(kind)
-                found += [str(one.get("image")) for one in listed if isinstance(one, Mapping)] if isinstance(listed, list) else []
+                names = [str(one.get("image")) for one in listed if isinstance(one, Mapping)] if isinstance(listed, list) else []
+                found += [in_scope(name, desired.namespace, desired.line) for name in names]
         return found
 
     async def _look(self, key: ReplicaKey | None) -> float | None:

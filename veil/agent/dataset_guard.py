@@ -25,7 +25,7 @@ from veil.datasets.record import RecordEntry, RecordEvent
 from veil.datasets.rules import PERMISSION_WORDS, Dataset, Permission
 from veil.errors import Forbidden, NotFound
 from veil.manifest.datasets import datasets_of
-from veil.runtime.images.reference import parse_reference
+from veil.runtime.images.reference import parse_reference, without_scope
 from veil.runtime.ports import Container, ContainerState
 from veil.services.state import SiteLimit
 from veil.types import Clock, ReplicaKey
@@ -218,7 +218,7 @@ def _pinned(planned: Planned) -> str:
 def _program(asked: _Asked, planned: Planned, manifest: str) -> DatasetProgram:
     digests = tuple(dict.fromkeys(filter(None, (_pinned(planned), manifest))))
     changes = at_site(dict(planned.changes), [terms.dataset for terms in asked.terms])
-    return DatasetProgram(image=planned.spec.image, digests=digests, changes=changes)
+    return DatasetProgram(image=without_scope(planned.spec.image), digests=digests, changes=changes)
 
 
 def _granted(asked: _Asked) -> frozenset[str]:

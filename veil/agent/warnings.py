@@ -51,7 +51,7 @@ class InstanceWarnings:
         for key, plan in self.plans().items():
             references = {parse_reference(planned.spec.image) for planned in plan.everything} if not plan.own else set()
             for one in references:
-                if has_registry(one) and usable(plan.logins.find(one.registry, one.repository)) is None:
+                if has_registry(one) and not one.scope and usable(plan.logins.find(one.registry, one.repository)) is None:
                     found.setdefault(one, []).append(self._assignments.name(key))
         return found
 

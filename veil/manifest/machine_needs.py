@@ -13,6 +13,7 @@ from veil.manifest.datasets import datasets_of
 from veil.manifest.features import features_of, registry_of
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.references import Objects
+from veil.wire.images import FROM_HOME
 from veil.wire.needs import SHARED, Feature, MachineNeeds
 
 _EVERY_NODES = frozenset({"docker.io", ""})
@@ -39,7 +40,10 @@ def needs_of(template: Mapping[str, Any]) -> MachineNeeds:
 
 def with_digests(needs: MachineNeeds, digests: Mapping[str, str]) -> MachineNeeds:
     """Returns ``needs`` with what the tags of its images stand for (:mod:`veil.agent.plan.builds`)."""
-    return replace(needs, images=tuple(f"{image}@{digests[image]}" if image in digests else image for image in needs.images))
+    if any(digest.endswith(FROM_HOME) for digest in digests.values()):
+        needs = replace(needs, features=tuple(sorted({*needs.features, Feature.HOME_IMAGES.value})))
+    pinned = {image: f"{image.partition('@')[0]}@{digest.removesuffix(FROM_HOME)}" for image, digest in digests.items()}
+    return replace(needs, images=tuple(pinned.get(image, image) for image in needs.images))
 
 
 def with_contents(needs: MachineNeeds, contents: Objects) -> MachineNeeds:

@@ -54,11 +54,16 @@ def _class_in_cluster(name: str, cluster_class: str) -> RuntimeClass:
 
 
 def registries_of(settings: NodeSettings) -> Registries:
-    """Returns the operator's settings for image registries: logins, whether they are shared, and listed hosts."""
+    """Returns the operator's settings for image registries: logins, listed hosts and mirrors. Raises ConfigInvalid."""
+    if settings.registry_mirrors and settings.runtime in ("docker", "kubernetes"):
+        where = "Docker's daemon.json" if settings.runtime == "docker" else "the runtimes of the cluster's machines"
+        hint = f"remove the setting, and name the mirror in {where}"
+        raise ConfigInvalid(f"VEIL_REGISTRY_MIRRORS: with {settings.runtime} the node does not pull images itself", hint=hint)
     return Registries(
         logins=settings.registry_credentials,
         shared=settings.registry_credentials_shared == "yes",
         listed=settings.registry_hosts,
+        mirrors=settings.registry_mirrors,
     )
 
 

@@ -37,6 +37,8 @@ TABLE = (
     # The chain, other members or the provider have them.
     (FileFate.REPLACEABLE, "store.db* unproven.jsonl pads transcripts chain/data api/provider.json standby-names home-keys"),
     (FileFate.REPLACEABLE, "standby-keys updated-objects"),
+    # Their owner loads them again from their archives.
+    (FileFate.REPLACEABLE, "images"),
     # They belong to containers, which end with the machine.
     (FileFate.REPLACEABLE, "containerd docker/* processes pods runtimes volumes networks logs evicted guest-book.json"),
     # The node and the chain's service make them again.

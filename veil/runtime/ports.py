@@ -150,6 +150,8 @@ class Image:
     name: str
     """The image's full name: registry/repository:tag."""
     pulled: bool
+    digests: tuple[str, ...] = field(default=(), compare=False)
+    """The digests by which a loaded image is found too: its own, then those of its indexes. Only containerd has them."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -139,6 +139,13 @@ class NodeSettings:
         value.hosts,
         (),
     )
+    registry_mirrors: tuple[tuple[str, str], ...] = setting(
+        "VEIL_REGISTRY_MIRRORS",
+        "mirrors that the node asks in this order before an image's registry, comma separated: docker.io=https://mirror.example, "
+        "or *=URL for all other registries; with containerd",
+        value.mirrors,
+        (),
+    )
     image_signers: tuple[Path, ...] = setting(
         "VEIL_IMAGE_SIGNERS",
         "files with a cosign public key or a sigstore identity each, comma separated: an image starts on this node only if "

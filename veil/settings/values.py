@@ -11,6 +11,9 @@ from veil.types import TAINTS_MAX
 
 _HOST = re.compile(r"(?:\*\.)?[\w.-]+|[0-9A-Fa-f:]+(?:\.[0-9.]+)?")
 
+_SERVER = r"(?:[a-z0-9][a-z0-9.-]*|\[[0-9a-f:]+\])(?::[0-9]{1,5})?"
+_MIRROR = re.compile(rf"(\*|{_SERVER})=(https?://{_SERVER})(?:/v2)?((?:/[a-z0-9][a-z0-9._-]*)*)/?")
+
 _EXPORT = re.compile(r"[^:/=]+:/[^=]*")
 
 HOST_PORTS_MAX = 32
@@ -142,6 +145,16 @@ def hosts(text: str) -> tuple[str, ...]:
         elif entry != "*" and not _HOST.fullmatch(entry):
             raise ValueError("must be names, *.names, addresses and networks, comma separated, without https:// and port")
     return found
+
+
+def mirrors(text: str) -> tuple[tuple[str, str], ...]:
+    """Each REGISTRY=URL or *=URL. The URL's path, without /v2, goes before the names of repositories."""
+    pairs = []
+    for entry in texts(text.lower()):
+        if (match := _MIRROR.fullmatch(entry)) is None:
+            raise ValueError("must be REGISTRY=URL or *=URL, comma separated, without logins: docker.io=https://mirror.example")
+        pairs.append((re.sub(r"^(index|registry-1)\.docker\.io$", "docker.io", match[1]), match[2] + match[3]))
+    return tuple(pairs)
 
 
 def ports(text: str) -> tuple[range, ...]:

@@ -16,6 +16,9 @@ from veil.wire.scalars import Bytes32
 IMAGES_MAX = 4096
 """How many manifests one list may have."""
 
+FROM_HOME = "#home"
+"""Follows the digest beside a template if the image comes from the namespace's home nodes. A holder puts its scope there."""
+
 EVERY_IMAGE = Digest(bytes(32))
 """The root that allows all images."""
 

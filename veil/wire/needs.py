@@ -39,6 +39,8 @@ class Feature(StrEnum):
     TASK_SLOTS = "task-slots"
     UPLINK = "uplink"
     """Of machines, only those with containerd give it."""
+    HOME_IMAGES = "home-images"
+    """An image comes from a home node. Of machines, only those with containerd fetch it."""
     ONCE = "once"
     SHARED_PROCESSES = "shared-processes"
     """Every Kubernetes cluster gives it. Of machines, only those with containerd and catatonit do."""

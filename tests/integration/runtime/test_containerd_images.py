@@ -7,9 +7,13 @@ from pathlib import Path
 import pytest
 
 from veil.cli.main import run
+from veil.errors import ImageUnavailable
 from veil.runtime.containerd import ContainerdRuntime
 from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.images.busybox import BUSYBOX_IMAGE, EXAMPLES_IMAGE
+from veil.runtime.images.layout import LayoutSource
+from veil.runtime.images.oci import sha256
+from veil.runtime.images.pull_policy import PullPolicy
 from veil.runtime.ports import ContainerSpec, ContainerState
 from veil.settings.loading import write_settings
 
@@ -55,11 +59,29 @@ def test_veil_image_load(
         return capsys.readouterr().out
 
     ctr = ["ctr", "-a", str(private.socket), "-n", "veil", "images"]
-    assert load("busybox") == f"{EXAMPLES_IMAGE} loaded\n{BUSYBOX_IMAGE} loaded\n"
+    digest = (said := load("busybox")).split()[0].partition("@")[2]
+    assert set(said.splitlines()) == {f"{name}@{digest} loaded" for name in (EXAMPLES_IMAGE, BUSYBOX_IMAGE)}
     exported = tmp_path / "exported.tar"
     subprocess.run([*ctr, "tag", EXAMPLES_IMAGE, NAME], check=True, capture_output=True, timeout=60)
     subprocess.run([*ctr, "export", str(exported), NAME], check=True, capture_output=True, timeout=60)
     subprocess.run([*ctr, "rm", "--sync", NAME, EXAMPLES_IMAGE, BUSYBOX_IMAGE], check=True, capture_output=True, timeout=60)
-    assert load(exported) == f"{NAME} loaded\n"
+    assert load(exported) == f"{NAME}@{digest} loaded\n"
     listed = subprocess.run([*ctr, "check"], check=True, capture_output=True, text=True, timeout=60).stdout
     assert [line.split()[0] for line in listed.splitlines() if " complete " in line] == [NAME]
+    for words, is_shown in ((["list"], True), (["remove", f"{NAME}@{digest}"], True), (["list"], False)):
+        assert run(["image", *words, "--dir", str(tmp_path)]) == 0
+        assert (digest in capsys.readouterr().out) == is_shown
+
+
+async def test_a_loaded_image_is_found_by_its_digest(runtime: ContainerdRuntime, archive: Path, tmp_path: Path) -> None:
+    digest = await runtime.import_image("registry.example/pinned:1", archive)
+    async with LayoutSource(archive) as source:
+        index = sha256((await source.root())[0])
+    for name in (f"pinned@{digest}", f"pinned:1@{digest}", f"pinned@{index}"):
+        assert await runtime.pull(f"registry.example/{name}", None, PullPolicy.NEVER, trusted=False) == digest
+    spec = ContainerSpec(id="pinned", image=f"registry.example/pinned@{digest}", stdout=tmp_path / "o", stderr=tmp_path / "e")
+    assert (await runtime.create(spec)).manifest == digest
+    await runtime.delete("pinned")
+    for name in (f"pin@{digest}", f"pinned:1@{sha256(b'another')}"):
+        with pytest.raises(ImageUnavailable, match="is not on this node"):
+            await runtime.pull(f"registry.example/{name}", None, PullPolicy.NEVER)

@@ -23,6 +23,7 @@ from veil.wire.peers.consents import ConsentsQuestion
 from veil.wire.peers.containers import ContainersQuestion
 from veil.wire.peers.down_marks import MarkDownQuestion
 from veil.wire.peers.execs import AttachOpen, EphemeralAdd, ExecInput, ExecNext, ExecOpen, PortOpen, RestartOne
+from veil.wire.peers.images import ImagePieceQuestion
 from veil.wire.peers.kept import KeptContents
 from veil.wire.peers.lending import GuestsQuestion, StatementQuestion, SumsQuestion
 from veil.wire.peers.logs import LogNext, LogOpen
@@ -103,6 +104,7 @@ def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
         "port-open/1": [PortOpen(session=name, port=80, **REPLICA)],
         "move-turns/1": [TurnsQuestion(SPACE, ((HELLO, 1, 0),))],
         "keys-deposit/1": [KeysDeposit(HELLO, 1, b"", 1, b"")],
+        "image-piece/1": [ImagePieceQuestion("default", bytes(32), 0, 1)],
         "object-keys/1": [ObjectKeysQuestion(StatusRecord(number=1, report=renew))],
         "standby-keys/1": [ObjectKeysQuestion(StatusRecord(number=1, report=renew))],
         "probe/1": [b""],

@@ -12,7 +12,6 @@ POINTERS = {
     "how-to/back-up-a-node.md",
     "how-to/keep-a-secret-reserve.md",
     "how-to/publish-a-port.md",
-    "how-to/pull-from-a-private-registry.md",
     "how-to/run-a-node-as-a-service.md",
     "reference/kustomization.md",
 }

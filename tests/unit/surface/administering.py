@@ -17,6 +17,7 @@ from msgspec import inspect
 
 from tests.doubles.chain.ledger import Ledger
 from tests.doubles.chain.registry import FAKE_PARTS, FAKE_REGISTRY, FakeChain
+from tests.doubles.image_archives import layer_with, write_archive
 from tests.unit.surface.entries import Entries
 from tests.unit.surface.outputs import fields, merged, printed
 from tests.unit.wire.examples import example
@@ -142,13 +143,14 @@ class _Place:
 
 
 def administering() -> Entries:
-    """Of every command that reads or changes a registry, of `veil dataset` and of `veil dev status`."""
+    """Of every command that reads or changes a registry, of `veil dataset`, of `veil image` and of `veil dev status`."""
     with tempfile.TemporaryDirectory() as directory, _registry_in_memory(Path(directory)) as place:
         _nodes(place)
         _disputes(place)
         _policy(place)
         _signers(place)
         _datasets(place)
+        _images(place)
         _rights(place)
         _governance(place)
         _epochs(place)
@@ -252,6 +254,12 @@ def _datasets(place: _Place) -> None:
     for what in (approved, SOMEBODY):
         place.told("dataset", "withdraw", "heart", what)
     place.told("dataset", "record")
+
+
+def _images(place: _Place) -> None:
+    archive = write_archive(place.home / "app.tar", layer_with(b"x"), name="app:1")
+    for words in (("load", str(archive)), ("list",), ("remove", "app:1")):
+        place.told("image", *words, "-n", "team")
 
 
 def _rights(place: _Place) -> None:

@@ -59,6 +59,7 @@ files:
   # ORGANISATION/NAMESPACE.roles and ORGANISATION/_cluster.roles, as the message veil/role-scope.1
   - { name: roles/, since: "0.8.0" }
   # a file for each life of a namespace, as the message veil/names-deposit.1; its home node sends it again
+  - { name: images/, since: "0.9.0" }
   - { name: standby-keys/, since: "0.9.0" }
   - { name: updated-objects/, since: "0.9.0" }
   - { name: standby-names/, since: "0.9.0" }
@@ -298,6 +299,8 @@ messages:
     veil/sums-question.1: "0.9.0"
     veil/meter-sums.1: "0.9.0"
     veil/usage-sums.1: "0.9.0"
+    veil/image-piece-question.1: "0.9.0"
+    veil/image-piece.1: "0.9.0"
     veil/object-keys-question.1: "0.9.0"
     veil/object-keys.1: "0.9.0"
     veil/keys-deposit.1: "0.9.0"

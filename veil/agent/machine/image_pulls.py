@@ -19,7 +19,7 @@ from veil.errors import DigestMismatch, ImageUnavailable, RuntimeUnavailable, Ve
 from veil.runtime.images.credentials import RegistryLogin
 from veil.runtime.images.pull_policy import PULL_MAX_S, PullPolicy, asks_again, never_pulled
 from veil.runtime.images.reference import full_name, parse_reference
-from veil.runtime.ports import Runtime
+from veil.runtime.ports import Image, Runtime
 from veil.types import NO_NAMESPACE, Clock, Generation, NamespaceId, ObjectId, ReplicaKey
 
 log = logging.getLogger(__name__)
@@ -100,17 +100,18 @@ def image_request(
 
     ``made_before``: its container has run here, and goes on with what is here. Raises ImageUnavailable for no name.
     """
-    if made_before and policy is not PullPolicy.NEVER:
+    if parse_reference(image).scope or (made_before and policy is not PullPolicy.NEVER):  # a home node is no registry
         policy = PullPolicy.IF_NOT_PRESENT
     if asks_again(parse_reference(image), policy, pulled=True):
         return ImageRequest(image, login, policy, (key.object_id, key.generation), own, key.namespace_id)
     return ImageRequest(image, login, policy or PullPolicy.IF_NOT_PRESENT, None, own, key.namespace_id)
 
 
-def _will_do(request: ImageRequest, loaded: Collection[str]) -> bool:
+def _will_do(request: ImageRequest, images: Collection[Image]) -> bool:
     """True if it is among the images that were loaded, and its author wants no newer one."""
     reference = parse_reference(request.image)
-    return str(reference) in loaded and not asks_again(reference, request.policy, pulled=False)
+    is_loaded = any(reference.names(image.name, image.digests) for image in images if not image.pulled)
+    return is_loaded and not asks_again(reference, request.policy, pulled=False)
 
 
 class ImageState(StrEnum):
@@ -252,7 +253,7 @@ class ImagePulls:
         failed = [request for request, trouble in self._troubles.items() if trouble.reason == IMAGE_PULL]
         if not failed:
             return set()
-        here = {image.name for image in await self._runtime.images() if not image.pulled}
+        here = await self._runtime.images()
         found = [request for request in failed if _will_do(request, here)]
         for request in found:
             self._troubles.pop(request, None)
@@ -276,8 +277,7 @@ class ImagePulls:
         """Returns the image's manifest. An image that is here, and will do, waits for no slot."""
         if request.policy is PullPolicy.NEVER and not request.own and self._has_share():
             reference = parse_reference(request.image)  # what only the owner has pulled counts as absent
-            loaded = [image.name for image in await self._runtime.images() if not image.pulled]
-            if str(reference) not in (*loaded, *self.of_guests):
+            if not _will_do(request, await self._runtime.images()) and str(reference) not in self.of_guests:
                 raise never_pulled(reference, guarded=False)
         if request.template is None and self._slots.would_wait(request.namespace_id):
             with suppress(ImageUnavailable):

@@ -10,7 +10,7 @@ node asks for itself.
 
 import asyncio
 import logging
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 
 from veil.agent.plan.references import in_place
@@ -25,6 +25,7 @@ from veil.runtime.images.reference import ImageReference, has_registry, parse_re
 from veil.runtime.images.registries import Registries
 from veil.runtime.ports import Runtime
 from veil.types import Obj, Secret
+from veil.wire.images import FROM_HOME
 
 log = logging.getLogger(__name__)
 
@@ -46,10 +47,13 @@ class Builds:
         self._runtime_pulls = runtime is None or runtime.name in PULLING
         self._registries = registries
 
-    async def of(self, template: Obj, contents: Objects, *, confidential: bool, own: bool) -> dict[str, str]:
+    async def of(
+        self, template: Obj, contents: Objects, *, confidential: bool, own: bool, known: Collection[str] = ()
+    ) -> dict[str, str]:
         """Returns digests (``sha256:…``) by the images that ``template``, a valid one, names. Raises nothing.
 
         ``contents``: those of the objects that it names. ``own``: it is of a namespace of this node's operator.
+        ``known``: images for which no registry is asked.
         """
         if not self._runtime_pulls:
             return {}
@@ -58,7 +62,9 @@ class Builds:
             async with asyncio.timeout(ASK_TIMEOUT_S):
                 images = await self._runtime.images() if self._runtime is not None else ()
             loaded = {image.name for image in images if not image.pulled}
-            wanted = {image: reference for image, reference in _moving(template) if str(reference) not in loaded}
+            wanted = {
+                image: reference for image, reference in _moving(template) if str(reference) not in loaded and image not in known
+            }
         except (VeilError, TimeoutError, KeyError, TypeError, ValueError, AttributeError) as error:
             log.warning("image tags cannot be resolved here, so each node resolves them itself: %s", error)
             return {}
@@ -104,6 +110,8 @@ def by_digest(template: Obj, images: Mapping[str, str]) -> Obj:
 
 def _exactly(container: Obj, images: Mapping[str, str]) -> str:
     image = str(container["image"])
+    if image in images and images[image].endswith(FROM_HOME):
+        return f"{image.partition('@')[0]}@{images[image]}"
     follows = image in images and container.get("imagePullPolicy") != PullPolicy.NEVER
     return f"{image}@{images[image]}" if follows else image
 

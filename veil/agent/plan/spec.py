@@ -34,6 +34,7 @@ from veil.manifest.validation.rules import CONTAINERS_MAX, LOGIN_FILE
 from veil.runtime.classes import RuntimeClass
 from veil.runtime.images.credentials import Logins
 from veil.runtime.images.pull_policy import PullPolicy
+from veil.runtime.images.reference import in_scope
 from veil.runtime.isolation import VISIBLE_GPUS
 from veil.runtime.ports import TERMINATION_LOG, ContainerSpec, Mount
 from veil.types import Figures, Secret
@@ -371,7 +372,7 @@ def _planned(container: Mapping[str, Any], shared: _Shared) -> Planned:
     variables, as_kubelet = shared.variables.of(container), expands_as_kubelet(desired.spec)
     spec = ContainerSpec(
         id=container_id(desired.key, name),
-        image=str(container["image"]),
+        image=in_scope(str(container["image"]), desired.namespace, desired.line),
         command=expanded_words(_words(container.get("command")), variables, as_kubelet=as_kubelet),
         args=expanded_words(_words(container.get("args")), variables, as_kubelet=as_kubelet),
         env=_without_gpus(variables),

@@ -7,6 +7,7 @@ from veil.node.backups.capability import BackupCapability
 from veil.node.gitops.capability import GitOpsCapability
 from veil.node.guest_list.capability import GuestListCapability
 from veil.node.homes.capability import HomesCapability
+from veil.node.images.capability import ImagesCapability
 from veil.node.invitations.capability import InvitationsCapability
 from veil.node.lending.capability import LendingCapability
 from veil.node.moves.capability import MovesCapability
@@ -45,6 +46,7 @@ CAPABILITIES: tuple[Callable[[CoreParts], Capability], ...] = (
     OwnersCapability,
     HomesCapability,
     UpdatesCapability,
+    ImagesCapability,
     SignInCapability,
     PlacePoolsCapability,
     TasksCapability,

@@ -187,6 +187,8 @@ class MachineHosting:
     def gives(self, workload: ObjectId, needs: MachineNeeds) -> bool:
         if Feature.UPLINK in needs.features and self.services is None:
             return False
+        if Feature.HOME_IMAGES in needs.features and not isinstance(self._runtime, ContainerdRuntime):
+            return False
         if Feature.SHARED_PROCESSES in needs.features and not can_pause(self._runtime):
             return False
         return self._grants.has(workload, needs)

@@ -17,6 +17,7 @@ from veil.node.parts.circles import Circles
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.execution import Execution
 from veil.node.parts.foundation import Foundation
+from veil.node.parts.home_images import home_images
 from veil.node.parts.key_epochs import KeyEpochs
 from veil.node.records.claim_endings import ClaimEndings
 from veil.node.records.claim_places import ClaimPlaces
@@ -126,7 +127,8 @@ def _writer(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execut
     async def builds_of(namespace: str, template: Obj, contents: Objects, confidential: bool) -> dict[str, str]:
         """A GitSource of another operator's namespace has this node ask registries, too (:mod:`veil.agent.plan.builds`)."""
         own = state.viewpoint.owns(object_id(namespace, ""))
-        return await work.hosting.builds.of(template, contents, confidential=confidential, own=own)
+        loaded = home_images(base.settings.directory, state.viewpoint, namespace, template)
+        return loaded | await work.hosting.builds.of(template, contents, confidential=confidential, own=own, known=loaded)
 
     return ChainWriter(
         identity=base.identity,

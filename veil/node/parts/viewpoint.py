@@ -7,7 +7,7 @@ from veil.node.parts.circles import Circles
 from veil.node.view import NodeView
 from veil.placement.rules.eligibility import anchored
 from veil.store.projection import Projection
-from veil.types import ObjectId, PeerId, ReplicaKey, namespace_of
+from veil.types import NamespaceId, ObjectId, PeerId, ReplicaKey, namespace_of
 from veil.wire.objects import namespace_id
 from veil.wire.steering import Steering
 
@@ -39,6 +39,10 @@ class Viewpoint:
     def owns(self, workload: ObjectId) -> bool:
         """True if the workload's namespace belongs to this node's operator."""
         return self.view.access.is_own(self.peer, namespace_of(workload))
+
+    def gives_images(self, namespace: NamespaceId) -> bool:
+        """True if images that were loaded here count for the namespace. Another owner who takes its name gets none."""
+        return self.peer in self.view.access.homes(namespace) and self.view.access.is_own(self.peer, namespace)
 
     def is_home(self, workload: ObjectId) -> bool:
         """True if this node is a home node of the workload."""

@@ -9,6 +9,7 @@ from veil.errors import NodeUnavailable
 from veil.mesh.ports import Handler
 from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts
+from veil.node.parts.home_images import home_images
 from veil.node.tasks.desk import TaskDesk
 from veil.node.tasks.scheduler import TaskHome, TaskScheduler
 from veil.node.tasks.sizing import PoolSizing
@@ -43,6 +44,7 @@ class TasksCapability(Capability):
             acts=self._acts,
             has_pools=lambda: TASK_POOLS.is_in(state.view.policy().least_version),
             namespace_uid=self._namespace_uid,
+            images=partial(home_images, base.settings.directory, state.viewpoint),
             on_run=state.reports.note_task,
             wake=partial(node.circles.wake, _SCHEDULING),
             lease_s=PRESETS[base.settings.preset].lease_s,

@@ -10,7 +10,7 @@ from itertools import chain, islice
 
 from veil.agent.status import INVALID_TEMPLATE
 from veil.concurrency.work_queue import WorkQueue
-from veil.errors import LimitExceeded, VeilError
+from veil.errors import Forbidden, ImageUnavailable, LimitExceeded, VeilError
 from veil.identity import parse_peer_id
 from veil.manifest.kubernetes.task_pools import POOL
 from veil.mesh.ports import Handler
@@ -79,6 +79,7 @@ class HostLinks:
         ask: Handler,
         wake: Callable[[], None],
         lease_s: float,
+        images: Callable[[str, Obj], dict[str, str]],
     ) -> None:
         self._records = records
         self._store = records.store
@@ -87,6 +88,7 @@ class HostLinks:
         self._clock = clock
         self._ask = ask
         self._wake = wake
+        self._images = images
         self._lease_s = lease_s
         self._links: dict[PeerId, _Link] = {}
         self._shunned_s: dict[str, float] = {}
@@ -179,8 +181,9 @@ class HostLinks:
                     self._give_up(link, ticket, SLOT_LOST, "its node has lost its slot, and may have started it")
                 continue
             try:
-                orders.append(order_of(holder, run, task, self._store))
-            except LimitExceeded as error:
+                images = self._images(task["metadata"]["namespace"], task["spec"]["template"])
+                orders.append(order_of(holder, run, task, self._store, images))
+            except (Forbidden, ImageUnavailable, LimitExceeded) as error:
                 self._records.write([as_failed(run, INVALID_TEMPLATE, error.message, self._clock.now_s())])
         return tuple(orders)
 

@@ -86,12 +86,14 @@ def ticket_of(run: Obj) -> bytes:
     return bytes.fromhex(run["status"][POOL].get("ticket", ""))
 
 
-def order_of(slot: Holder, run: Obj, task: Obj, store: ObjectStore) -> TaskOrder:
+def order_of(slot: Holder, run: Obj, task: Obj, store: ObjectStore, images: dict[str, str]) -> TaskOrder:
     """Returns what the host needs, with the present contents of the objects that the template names. Raises LimitExceeded."""
     template, resources = without_figures(task["spec"]["template"])
     if "backoffLimit" in template:
         template["backoffLimit"] -= run["status"][POOL]["tries"]
-    body = encode(Body(spec={"template": template, "objects": contents_for(task, store)}))
+    body = encode(
+        Body(spec={"template": template, "objects": contents_for(task, store)} | ({"images": images} if images else {}))
+    )
     if len(body) > BODY_MAX_BYTES:
         raise LimitExceeded(f"with its ConfigMaps and Secrets it takes {len(body)} bytes, BODY_MAX_BYTES is {BODY_MAX_BYTES}")
     return TaskOrder(

@@ -39,6 +39,8 @@ class TaskHome:
     wake: Callable[[], None]
     """Has :meth:`TaskScheduler.sync` called soon."""
     lease_s: float = LAN.lease_s
+    images: Callable[[str, Obj], dict[str, str]] = lambda namespace, template: {}
+    """Returns the digests of a template's images that were loaded here for its namespace."""
 
 
 class TaskScheduler:
@@ -49,7 +51,14 @@ class TaskScheduler:
         self.records = TaskRecords(node.table, node.store, node.namespace_uid)
         self.lifecycle = TaskLifecycle(self.records, node.clock, node.random)
         self.links = HostLinks(
-            self.records, self.lifecycle, node.holders, node.clock, ask=node.ask, wake=self._wake, lease_s=node.lease_s
+            self.records,
+            self.lifecycle,
+            node.holders,
+            node.clock,
+            ask=node.ask,
+            wake=self._wake,
+            lease_s=node.lease_s,
+            images=node.images,
         )
         self.queues = TaskQueues(self.records, node.clock, node.random, self.links.is_usable)
         self._pods: dict[Name, int] = {}

@@ -15,6 +15,7 @@ _NEVER_GIVEN: dict[str, str] = {
     Feature.LONG_START_SLEEP: "a postStart sleep that is longer than the grace period",
     Feature.LOOSE_NAMES: "a name of a host, header, file or container that a pod cannot have",
     Feature.UPLINK: "an uplink",
+    Feature.HOME_IMAGES: "an image that was loaded at its home node",
     Feature.ONCE: "a Pod with once",
     Feature.TASK_SLOTS: "the slots of a TaskPool",
     Feature.LONG_SEARCH_LIST: "this many DNS search domains",

@@ -21,6 +21,7 @@ from veil.runtime.containerd.schema import method
 from veil.runtime.sockets import away
 from veil.types import rfc3339
 
+COLLECT_DEADLINE_S = 120.0
 CALL_DEADLINE_S = 15.0
 LEASE_TTL_S = 12 * 3600
 MAX_MESSAGE_BYTES = 64 << 20
@@ -86,13 +87,17 @@ class ContainerdConnection:
         return self._method(service, name)(*arguments, metadata=self._metadata(lease), timeout=deadline_s)
 
     @asynccontextmanager
-    async def lease(self) -> AsyncIterator[str]:
-        """Yields a lease's id: what is made under it is safe from containerd's garbage collection until the block ends."""
+    async def lease(self, *, collects: bool = False) -> AsyncIterator[str]:
+        """Yields a lease's id: what is made under it is safe from containerd's garbage collection until the block ends.
+
+        ``collects``: the collection runs then.
+        """
         created = await self.call("leases", "Create", **_lease_fields())
         try:
             yield created.lease.id
         finally:
-            await self.call("leases", "Delete", id=created.lease.id)
+            deadline_s = COLLECT_DEADLINE_S if collects else CALL_DEADLINE_S
+            await self.call("leases", "Delete", deadline_s=deadline_s, id=created.lease.id, sync=collects)
 
     def _metadata(self, lease: str = "") -> tuple[tuple[str, str], ...]:
         namespace = ("containerd-namespace", self.namespace)

@@ -73,7 +73,9 @@ from veil.runtime.containerd.tasks import Task, Tasks, spec_any
 from veil.runtime.containerd.user import ImageUsers
 from veil.runtime.ids import check_id
 from veil.runtime.images.credentials import RegistryLogin
-from veil.runtime.images.pull_policy import PullPolicy
+from veil.runtime.images.oci import ImageSource
+from veil.runtime.images.pull_policy import PullPolicy, not_from_home
+from veil.runtime.images.reference import ImageReference, parse_reference
 from veil.runtime.images.registries import Registries
 from veil.runtime.isolation import cpu_shares
 from veil.runtime.locks import Locks
@@ -139,6 +141,8 @@ class ContainerdRuntime:
         self._image_max_bytes = image_max_bytes
         self.guests_image_bytes: Callable[[], int | None] = lambda: None
         """Returns how large an image of a caller that is not trusted may be, where that has a limit; the node sets it."""
+        self.home_source: Callable[[ImageReference], ImageSource] | None = None
+        """Returns where an image with a scope comes from; the node sets it."""
         self._groups = ContainerGroups(cgroup_parent, apart=confinement.groups)
         self._views = Views(socket, namespace, self._groups) if confinement.own_machines else None
         self._renewing: asyncio.Task[None] | None = None
@@ -218,6 +222,10 @@ class ContainerdRuntime:
         self, image: str, login: RegistryLogin | None = None, policy: PullPolicy | None = None, *, trusted: bool = True
     ) -> str:
         most_bytes = None if trusted else self.guests_image_bytes()
+        if (reference := parse_reference(image)).scope:
+            if self.home_source is None:
+                raise not_from_home(reference)
+            return await self._images.pull_scoped(reference, self.home_source(reference), policy, most_bytes)
         return await self._images.pull(image, login, policy, trusted=trusted, most_bytes=most_bytes)
 
     async def import_image(self, name: str, archive: Path) -> str:

@@ -17,7 +17,7 @@ from veil.runtime.docker.connection import DockerConnection
 from veil.runtime.images.credentials import RegistryLogin, elsewhere, usable
 from veil.runtime.images.layout import LayoutSource
 from veil.runtime.images.oci import Manifest, resolve
-from veil.runtime.images.pull_policy import PULL_MAX_S, PullPolicy, asks_again, never_pulled
+from veil.runtime.images.pull_policy import PULL_MAX_S, PullPolicy, asks_again, never_pulled, not_from_home
 from veil.runtime.images.reference import ImageReference, check_registry, parse_reference
 from veil.runtime.images.registries import Registries
 from veil.runtime.ports import Image
@@ -74,6 +74,8 @@ class DockerImages:
         An image that is here and not given to the caller is fetched again, of which the daemon does what is new.
         """
         reference = parse_reference(name)
+        if reference.scope:
+            raise not_from_home(reference)
         full, here, would_do, own = str(reference), "", False, usable(login)
         guarded = full in await asyncio.to_thread(self._read_guarded)
         with contextlib.suppress(ImageUnavailable):

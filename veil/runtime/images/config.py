@@ -1,16 +1,18 @@
 """Reads an image's config as the OCI image specification says.
 
-Pure. The config is a stranger's, so nothing in it has to be of the right kind: what Docker takes is taken, the rest is refused
+The config is a stranger's, so nothing in it has to be of the right kind: what Docker takes is taken, the rest is refused
 with the field's name. Fields that are not read here mean nothing to a container.
 Source: the OCI image specification 1.1, config.md and conversion.md.
 """
 
+import json
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
 from veil.errors import ImageUnavailable
+from veil.runtime.images.oci import ImageSource, Manifest, verified
 
 MAX_VOLUMES = 100
 """How many volumes an image may name: each can become a mount."""
@@ -46,6 +48,19 @@ def parse_config(document: Mapping[str, Any], name: str) -> ImageConfig:
             "Volumes": _volumes(config, name),
         },
     )
+
+
+async def config_of(source: ImageSource, manifest: Manifest, name: str) -> ImageConfig:
+    """Fetches the config of a manifest. Raises ImageUnavailable, DigestMismatch."""
+    raw = b"".join([chunk async for chunk in verified(source, manifest.config)])
+    try:
+        document = json.loads(raw)
+    except ValueError:
+        document = None
+    config = parse_config(document if isinstance(document, dict) else {}, name)
+    if len(config.diff_ids) != len(manifest.layers):
+        raise ImageUnavailable(f"image {name}: its config does not match its layers", hint="rebuild the image")
+    return config
 
 
 def _diff_ids(document: Mapping[str, Any], name: str) -> tuple[str, ...]:

@@ -9,8 +9,8 @@ import hashlib
 import json
 import platform
 import re
-from collections.abc import AsyncIterator, Mapping
-from dataclasses import dataclass, field
+from collections.abc import AsyncGenerator, AsyncIterator, Mapping
+from dataclasses import dataclass, field, replace
 from typing import Any, Protocol
 
 from veil.errors import DigestMismatch, ImageUnavailable
@@ -63,10 +63,12 @@ class Manifest:
     raw: bytes
     config: Descriptor
     layers: tuple[Descriptor, ...]
+    indexes: tuple[str, ...] = ()
+    """The digests of the indexes that led to it."""
 
 
 class ImageSource(Protocol):
-    """Where an image comes from: a registry or an archive."""
+    """Where an image comes from: a registry, an archive or a home node."""
 
     async def root(self) -> tuple[bytes, str]:
         """Returns the document the image's name stands for, and its media type."""
@@ -90,9 +92,11 @@ async def resolve(source: ImageSource, name: str) -> Manifest:
     raw, media_type = await source.root()
     document = _parse(raw, name)
     media_type = document.get("mediaType") or media_type
+    indexes = []
     for _ in range(MAX_INDEXES):
         if media_type not in INDEX_TYPES and "manifests" not in document:
             break
+        indexes.append(sha256(raw))
         chosen = _choose(document, name)
         raw = chosen.data or await source.document(chosen)
         if sha256(raw) != chosen.digest:
@@ -100,7 +104,22 @@ async def resolve(source: ImageSource, name: str) -> Manifest:
                 f"image {name}: manifest {chosen.digest} arrived with the digest {sha256(raw)}", hint="do not use this registry"
             )
         document, media_type = _parse(raw, name), chosen.media_type
-    return _manifest(document, raw, media_type, name)
+    return replace(_manifest(document, raw, media_type, name), indexes=tuple(indexes))
+
+
+async def verified(source: ImageSource, blob: Descriptor) -> AsyncGenerator[bytes, None]:
+    """Yields a blob in pieces, and no more than its size. Raises DigestMismatch after the last piece of a false one."""
+    if blob.data:
+        yield blob.data
+        return
+    hasher, size_bytes = hashlib.sha256(), 0
+    async for chunk in source.blob(blob):
+        if (size_bytes := size_bytes + len(chunk)) > blob.size_bytes:
+            break
+        hasher.update(chunk)
+        yield chunk
+    if (size_bytes, f"sha256:{hasher.hexdigest()}") != (blob.size_bytes, blob.digest):
+        raise DigestMismatch(f"the image's part {blob.digest} is damaged", hint="save the image again, and load it")
 
 
 def _manifest(document: dict[str, Any], raw: bytes, media_type: str, name: str) -> Manifest:

@@ -46,3 +46,8 @@ def never_pulled(reference: ImageReference, *, guarded: bool) -> ImageUnavailabl
         f"image {reference} {why}, and imagePullPolicy is Never",
         hint=f"load it there, `veil image load ARCHIVE --name {reference}`, or allow it to be pulled",
     )
+
+
+def not_from_home(reference: ImageReference) -> ImageUnavailable:
+    """Returns the error of a driver that cannot keep an image for one namespace."""
+    return ImageUnavailable(f"image {reference} comes from its home node, and only nodes with containerd can fetch it there")

@@ -5,6 +5,7 @@ Source: the OCI distribution specification and the reference grammar of the dist
 
 import ipaddress
 import re
+from collections.abc import Collection
 from dataclasses import dataclass
 
 from veil.errors import ImageUnavailable
@@ -13,6 +14,7 @@ from veil.outbound.servers import Server
 _REPOSITORY = re.compile(r"[a-z0-9]+(?:(?:\.|_|__|-+)[a-z0-9]+)*(?:/[a-z0-9]+(?:(?:\.|_|__|-+)[a-z0-9]+)*)*")
 _TAG = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]{0,127}")
 _DIGEST = re.compile(r"sha256:[0-9a-f]{64}")
+_SCOPED = re.compile(r"(.+@sha256:[0-9a-f]{64})#([a-z0-9][a-z0-9.-]*)")
 DOCKER_HUB = "docker.io"
 NO_REGISTRY = "veil.dev"
 """Images under this name are loaded into nodes: no registry is asked for them."""
@@ -27,10 +29,23 @@ class ImageReference:
     repository: str
     tag: str
     digest: str
+    scope: str = ""
+    """Follows the digest and a ``#`` if the image is for one namespace alone, and comes from its home nodes."""
 
     def __str__(self) -> str:
         tag = f":{self.tag}" if self.tag else ""
-        return f"{self.registry}/{self.repository}{tag}{'@' + self.digest if self.digest else ''}"
+        scope = f"#{self.scope}" if self.scope else ""
+        return f"{self.registry}/{self.repository}{tag}{'@' + self.digest if self.digest else ''}{scope}"
+
+    @property
+    def namespace(self) -> str:
+        """The namespace of the scope."""
+        return self.scope.partition(".")[0]
+
+    def names(self, name: str, digests: Collection[str]) -> bool:
+        """True if this stands for the loaded image with that full name and those digests."""
+        is_of_repository = name.startswith(tuple(f"{self.registry}/{self.repository}{sign}" for sign in ":@"))
+        return name == str(self) or (is_of_repository and self.digest in digests and not self.scope)
 
     @property
     def wanted(self) -> str:
@@ -46,6 +61,7 @@ class ImageReference:
 
 def parse_reference(text: str) -> ImageReference:
     """Returns the reference in full. Raises ImageUnavailable when ``text`` names no image."""
+    text, scope = scoped.groups() if (scoped := _SCOPED.fullmatch(text)) else (text, "")
     rest, _, digest = text.partition("@")
     head, slash, tail = rest.partition("/")
     registry, path = (head, tail) if slash and ("." in head or ":" in head or head == "localhost") else (DOCKER_HUB, rest)
@@ -65,7 +81,20 @@ def parse_reference(text: str) -> ImageReference:
         raise ImageUnavailable(
             f"{text!r} is not the name of an image", hint="write it as registry/repository:tag or registry/repository@sha256:…"
         )
-    return ImageReference(registry, repository, tag, digest)
+    return ImageReference(registry, repository, tag, digest, scope)
+
+
+def in_scope(image: str, namespace: str, line: str) -> str:
+    """Returns the name under which a namespace has ``image``. A scope that it claims becomes the namespace's own.
+
+    ``line``, empty or a dot and a number, tells the namespace from another owner's that had its name.
+    """
+    name, mark, _ = image.partition("#")
+    return f"{name}#{namespace}{line}" if mark else image
+
+
+def without_scope(image: str) -> str:
+    return image.partition("#")[0]
 
 
 def full_name(text: str) -> str:

@@ -4,17 +4,25 @@ The author of a workload names its images, and the machine fetches them. Unless 
 what everybody has: images of public registries, without the operator's logins.
 """
 
+import asyncio
 import contextlib
+import logging
+from collections.abc import AsyncIterator
 from dataclasses import dataclass, field
 from pathlib import Path
+from urllib.parse import urlsplit
 
-from veil.errors import Forbidden, ImageUnavailable
+from msgspec import structs
+
+from veil.errors import DigestMismatch, Forbidden, ImageUnavailable
 from veil.outbound.hosts import ANY, Hosts
 from veil.outbound.proxies import proxy_for
 from veil.runtime.images.credentials import RegistryLogin, login_for, login_to_use, usable
 from veil.runtime.images.known_manifests import KnownManifests
-from veil.runtime.images.reference import ImageReference, server_of
+from veil.runtime.images.reference import DOCKER_HUB, ImageReference, has_registry, server_of
 from veil.runtime.images.registry import RegistrySource
+
+log = logging.getLogger(__name__)
 
 HTTPS_PORT = 443
 
@@ -28,16 +36,53 @@ class Registries:
 
     ``logins``: its file of logins (:mod:`veil.runtime.images.credentials`), which all callers use if they are ``shared``.
     ``listed``: registries beside public ones for all callers (:class:`veil.outbound.hosts.Hosts`).
+    ``mirrors``: URLs that are asked first, each with its registry or ``*``.
     """
 
     logins: Path | None = None
     shared: bool = False
     listed: tuple[str, ...] = ()
+    mirrors: tuple[tuple[str, str], ...] = ()
     _known: KnownManifests = field(default_factory=KnownManifests, init=False, compare=False, repr=False)
 
-    def source(self, reference: ImageReference, login: RegistryLogin | None, *, trusted: bool) -> RegistrySource:
-        """Returns the way to an image in its registry. ``login``: see :meth:`login`."""
-        return RegistrySource(reference, login, self.hosts(trusted=trusted), self._known)
+    @contextlib.asynccontextmanager
+    async def source(
+        self, reference: ImageReference, login: RegistryLogin | None, *, trusted: bool
+    ) -> AsyncIterator[RegistrySource]:
+        """Yields the first mirror that has an image, or else its registry. Only the registry gets ``login`` (:meth:`login`)."""
+        hosts, mirrors = self.hosts(trusted=trusted), self._mirrors_of(reference)
+        if mirrors and not trusted and not await asyncio.to_thread(self._is_open_to_all, reference):
+            mirrors = []
+        for mirror in mirrors:
+            its_login = await asyncio.to_thread(self._mirror_login, mirror, reference) if trusted or self.shared else None
+            its_hosts = structs.replace(hosts, listed=(*hosts.listed, urlsplit(mirror).hostname or ""))
+            async with RegistrySource(reference, its_login, its_hosts, self._known, mirror=mirror) as source:
+                try:
+                    await source.root()
+                except (ImageUnavailable, DigestMismatch) as error:
+                    log.warning("mirror %s: %s", mirror, error.message)
+                    continue
+                yield source
+                return
+        async with RegistrySource(reference, login, hosts, self._known) as source:
+            yield source
+
+    def _mirrors_of(self, reference: ImageReference) -> list[str]:
+        named = [url for registry, url in self.mirrors if registry == reference.registry.lower()]
+        return (named or [url for registry, url in self.mirrors if registry == ANY]) if has_registry(reference) else []
+
+    def _mirror_login(self, mirror: str, reference: ImageReference) -> RegistryLogin | None:
+        url = urlsplit(mirror)
+        return usable(login_for(self.logins, url.netloc, f"{url.path}/{reference.repository}".lstrip("/")))
+
+    def _is_open_to_all(self, reference: ImageReference) -> bool:
+        """False for a registry of the operator's private networks, which a mirror must not open. Blocks."""
+        try:
+            if reference.registry != DOCKER_HUB and not self.hosts(trusted=False).lists(server_of(reference.registry)):
+                self.check(reference, trusted=False)
+        except Forbidden:
+            return False
+        return True
 
     def hosts(self, *, trusted: bool) -> Hosts:
         """Returns where registries, and what they refer to, may be."""
@@ -60,10 +105,11 @@ class Registries:
         try:
             if not self.shared and usable(login_for(self.logins, reference.registry, reference.repository)) is not None:
                 return False
-            self.check(reference, trusted=False)
-        except (Forbidden, ImageUnavailable):
+            if not self.shared and any(self._mirror_login(mirror, reference) for mirror in self._mirrors_of(reference)):
+                return False
+        except ImageUnavailable:
             return False
-        return True
+        return self._is_open_to_all(reference)
 
     def check(self, reference: ImageReference, *, trusted: bool) -> None:
         """Raises Forbidden where the registry's name leads to addresses that the caller may not have asked. Blocks."""

@@ -1,4 +1,4 @@
-"""Pulls from an OCI registry, with or without a login: plain http on loopback only, and the store checks the content.
+"""Pulls from an OCI registry, with or without a login: plain http only to loopback and mirrors. The store checks the content.
 
 Redirects (registries send blobs from elsewhere) are followed by hand: never from https to http, and never with the token. They
 lead, as the address for tokens does, only where the caller's images may come from (:mod:`veil.runtime.images.registries`).
@@ -86,12 +86,26 @@ class _Errors(msgspec.Struct):
 
 
 class RegistrySource:
-    """One image of one registry, which is in ``hosts`` with all that it refers to. Use as ``async with``."""
+    """One image of one registry, which is in ``hosts`` with all that it refers to. Use as ``async with``.
+
+    With the URL of a ``mirror``, that is asked in the registry's place, and ``login`` is the mirror's.
+    """
 
     def __init__(
-        self, reference: ImageReference, login: RegistryLogin | None, hosts: Hosts, known: KnownManifests | None = None
+        self,
+        reference: ImageReference,
+        login: RegistryLogin | None,
+        hosts: Hosts,
+        known: KnownManifests | None = None,
+        *,
+        mirror: str = "",
     ) -> None:
         self._reference = reference
+        url = urlsplit(mirror)
+        self._endpoint = f"{url.scheme}://{url.netloc}" if mirror else reference.endpoint
+        self._repository = f"{url.path}/{reference.repository}".lstrip("/")
+        self._query = f"?ns={quote(reference.registry)}" if mirror else ""
+        """Tells a mirror of several registries which one is meant, as containerd does."""
         self._known = known or KnownManifests()
         self._login = usable(login)
         self._elsewhere = elsewhere(login)
@@ -170,7 +184,7 @@ class RegistrySource:
     async def _rest(self, descriptor: Descriptor, done: int) -> AsyncGenerator[bytes, None]:
         """All but the first ``done`` bytes, also from a registry that can only begin anew."""
         headers = {"Range": f"bytes={done}-"} if done else {}
-        async with self._ask("GET", f"/v2/{self._reference.repository}/blobs/{descriptor.digest}", headers) as response:
+        async with self._ask("GET", f"/v2/{self._repository}/blobs/{descriptor.digest}", headers) as response:
             known = done if response.status == 200 else 0
             async for chunk in response.chunks(max_bytes=descriptor.size_bytes - done + known):
                 if len(chunk) > known:
@@ -179,7 +193,7 @@ class RegistrySource:
 
     async def _manifest(self, wanted: str, *, kind: str = "manifests", absent: Sequence[int] = ()) -> tuple[bytes, str]:
         """Empty if the status is one of ``absent``."""
-        path = f"/v2/{self._reference.repository}/{kind}/{wanted}"
+        path = f"/v2/{self._repository}/{kind}/{wanted}"
         try:
             async for attempt in AsyncRetrying(
                 stop=stop_after_attempt(ATTEMPTS),
@@ -199,7 +213,7 @@ class RegistrySource:
 
     async def _unchanged(self, path: str) -> tuple[bytes, str] | None:
         """Returns the manifest that came from ``path`` before, if the registry says that it would send the same."""
-        if (known := self._known.get(self._reference.endpoint + path)) is None:
+        if (known := self._known.get(self._endpoint + path)) is None:
             return None
         async with self._ask("HEAD", path, _ACCEPT, _NO_HEAD) as response:
             return known if response.status == 200 and response.headers.get(_DIGEST_HEADER) == sha256(known[0]) else None
@@ -211,7 +225,7 @@ class RegistrySource:
             raw = await response.read(max_bytes=MAX_MANIFEST_BYTES)
         media_type = response.headers.get("Content-Type", "").split(";")[0]
         if response.headers.get(_DIGEST_HEADER) == sha256(raw):
-            self._known.put(self._reference.endpoint + path, raw, media_type)
+            self._known.put(self._endpoint + path, raw, media_type)
         return raw, media_type
 
     @asynccontextmanager
@@ -219,7 +233,7 @@ class RegistrySource:
         self, method: str, path: str, headers: Mapping[str, str], also: Sequence[int] = ()
     ) -> AsyncIterator[ServerAnswer]:
         """Asks with a token if one is wanted, through redirects; yields a 200, a status in ``also``, or a 206 for a part."""
-        url, renewed = self._reference.endpoint + path, False
+        url, renewed = self._endpoint + path + self._query, False
         for _ in range(MAX_REDIRECTS + 2):
             async with self._request(method, url, headers) as response:
                 if response.status == 401 and not renewed:
@@ -240,7 +254,7 @@ class RegistrySource:
         raise self._unavailable(f"over {MAX_REDIRECTS} redirects")
 
     def _request(self, method: str, url: str, headers: Mapping[str, str]) -> AbstractAsyncContextManager[ServerAnswer]:
-        own = urlsplit(url).netloc == urlsplit(self._reference.endpoint).netloc
+        own = urlsplit(url).netloc == urlsplit(self._endpoint).netloc
         token = {"Authorization": self._authorization} if self._authorization and own else {}
         return self._requests.request(method, url, headers={**headers, **token})
 
@@ -249,7 +263,8 @@ class RegistrySource:
             parts = urlsplit(target := urljoin(url, location))
         except ValueError as error:
             raise self._unavailable("redirected to what is not a URL") from error
-        if parts.scheme != "https" and not (parts.scheme == "http" and url.startswith("http:") and is_loopback(parts.netloc)):
+        is_near = is_loopback(parts.netloc) or parts.netloc == urlsplit(self._endpoint).netloc
+        if parts.scheme != "https" and not (parts.scheme == "http" and url.startswith("http:") and is_near):
             raise self._unavailable(f"redirected to {parts.scheme}://{parts.netloc}, which is not safe")
         return target
 
@@ -264,8 +279,8 @@ class RegistrySource:
         if not realm:
             kind = "it requires a login" if self._login is None else "it does not accept this kind of login"
             raise self._unavailable(kind + self._elsewhere)
-        fields.setdefault("scope", f"repository:{self._reference.repository}:pull")
-        token = await self._token(self._redirected(self._reference.endpoint, realm), fields)
+        fields.setdefault("scope", f"repository:{self._repository}:pull")
+        token = await self._token(self._redirected(self._endpoint, realm), fields)
         self._authorization = f"Bearer {token}"
 
     async def _token(self, realm: str, fields: dict[str, str]) -> str:

@@ -28,16 +28,18 @@ def as_layout(archive: Path, scratch: Path) -> Path:
 
 
 def _is_plain(archive: Path) -> bool:
+    """False for a packed archive, and for one that `tar -C FOLDER .` wrote."""
     try:
-        tarfile.open(archive, "r:").close()
+        with tarfile.open(archive, "r:") as tar:
+            return not any(name.startswith("./") for name in tar.getnames())
     except tarfile.ReadError:
         return False
-    return True
 
 
 def _unpacked(archive: Path, into: Path) -> Path:
     with tarfile.open(archive, "r|*") as tar, tarfile.open(into, "w") as out:
         for member in tar:
+            member.name, member.pax_headers = member.name.removeprefix("./"), {}
             out.addfile(member, tar.extractfile(member) if member.isfile() else None)
     return into
 

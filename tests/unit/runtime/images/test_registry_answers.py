@@ -1,6 +1,7 @@
 """What the client makes of a registry's answers, and how many counted requests it needs."""
 
 from collections.abc import AsyncIterator
+from contextlib import AbstractAsyncContextManager
 
 import pytest
 from aiohttp import web
@@ -23,7 +24,7 @@ async def registry() -> AsyncIterator[ManifestRegistry]:
         yield one
 
 
-def source_of(registry: ManifestRegistry, node: Registries | None = None) -> RegistrySource:
+def source_of(registry: ManifestRegistry, node: Registries | None = None) -> AbstractAsyncContextManager[RegistrySource]:
     return (node or Registries()).source(parse_reference(f"{registry.address}/a/b:latest"), None, trusted=True)
 
 

@@ -51,7 +51,8 @@ RUNNING: dict[str, tuple[Cause, str, str]] = {
     "ImagePullBackOff": (
         Cause.IMAGE,
         "Its node cannot pull its image, and retries with growing pauses.",
-        "The message has the image registry's answer. Check the image's name, and that the node reaches that registry.",
+        "The message has the image registry's answer. Check the image's name, and that the node reaches that registry. "
+        "Without a registry, run `veil image load ARCHIVE -n NAMESPACE` at your own node, and then `veil rollout restart`.",
     ),
     "ObjectMissing": (
         Cause.IN_PROGRESS,

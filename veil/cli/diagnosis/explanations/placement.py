@@ -10,7 +10,8 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
         "No candidate accepts it, and a node does not say why. It may be full, or have the port in use or, with anti-affinity, "
         "a replica already. Or a private rule of its operator forbids it: the terms of `veil lend`, "
         "VEIL_ALLOWED_OWNERS, VEIL_STRANGERS_AS_ROOT, "
-        "VEIL_NODE_QUOTA, VEIL_NODE_INSTANCES, VEIL_HOURS or, in a Kubernetes cluster, VEIL_REGISTRY_HOSTS.",
+        "VEIL_NODE_QUOTA, VEIL_NODE_INSTANCES, VEIL_HOURS or, in a Kubernetes cluster, VEIL_REGISTRY_HOSTS. "
+        "An image from `veil image load -n` needs a node with containerd.",
         "Ask the operators whether their rules permit it. If they do: Ask for less, make room, or add a node. Veil retries when "
         "a replica ends or a node joins, and otherwise about once an hour, because each try costs decryptions. "
         "On your own node a replica gets only what you do not lend: see `veil lend`.",

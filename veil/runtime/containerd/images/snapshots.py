@@ -131,17 +131,27 @@ class Snapshots:
             raise too_large()
         return ImageRoom(room.least_free_bytes, left_bytes)
 
+    async def check_fit(self, room: ImageRoom, size_bytes: int) -> None:
+        """Raises ImageUnavailable if so many bytes are more than the room."""
+        is_over_limit = room.left_bytes is not None and size_bytes > room.left_bytes
+        if is_over_limit or await self._free_bytes() - size_bytes < room.least_free_bytes:
+            raise too_large()
+
+    async def keep(self, key: str, lease: str) -> bool:
+        """Puts a snapshot under the lease; False if there is none."""
+        await content.keep(self._connection, lease, key, f"snapshots/{self.snapshotter}")
+        return await self.exists(key)
+
     async def _free_bytes(self) -> int:
         return (await asyncio.to_thread(psutil.disk_usage, str(await self.root()))).free
 
-    async def unpack(self, layer: Descriptor, diff_id: str, parent: str, *, lease: str, room: ImageRoom) -> str:
+    async def unpack(self, layer: Descriptor, diff_id: str, parent: str, *, lease: str, room: ImageRoom, scope: str = "") -> str:
         """Unpacks ``layer`` on ``parent``, unless that was done already, and returns the chain id.
 
         Raises DigestMismatch, ImageUnavailable.
         """
-        chain = chain_id(parent, diff_id)
-        await content.keep(self._connection, lease, chain, f"snapshots/{self.snapshotter}")
-        if await self.exists(chain):
+        chain = chain_id(parent, diff_id, scope)
+        if await self.keep(chain, lease):
             return chain
         key = f"extract-{secrets.token_hex(8)} {chain}"
         labels = {"containerd.io/snapshot.ref": chain}
@@ -194,6 +204,10 @@ def least_free_bytes(free_bytes: int, image_max_bytes: int = IMAGE_MAX_BYTES) ->
     return max(min(SPARED_BYTES, free_bytes // 2), free_bytes - image_max_bytes)
 
 
-def chain_id(parent: str, diff_id: str) -> str:
-    """Returns the name of a layer together with all below it (``parent`` is empty for the lowest)."""
-    return sha256(f"{parent} {diff_id}".encode()) if parent else diff_id
+def chain_id(parent: str, diff_id: str, scope: str = "") -> str:
+    """Returns the name of a layer together with all below it (``parent`` is empty for the lowest).
+
+    No image without the ``scope`` can have a name that begins with it.
+    """
+    chain = sha256(f"{parent} {diff_id}".encode()) if parent else diff_id
+    return f"{scope}#{chain}" if scope else chain

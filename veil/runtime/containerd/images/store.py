@@ -10,14 +10,15 @@ import contextlib
 import logging
 from collections.abc import AsyncIterator, Mapping
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import accumulate
 from pathlib import Path
-from types import MappingProxyType
 from typing import Any
 
 from veil.errors import AlreadyExists, ImageUnavailable, NotFound
-from veil.runtime.containerd.connection import ContainerdConnection
+from veil.runtime.containerd.connection import COLLECT_DEADLINE_S, ContainerdConnection
 from veil.runtime.containerd.images import content
+from veil.runtime.containerd.images.scoped import unpack_scoped
 from veil.runtime.containerd.images.snapshots import Snapshots, chain_id, too_large
 from veil.runtime.containerd.schema import message
 from veil.runtime.images.config import parse_config
@@ -32,13 +33,14 @@ from veil.runtime.ports import Image as NamedImage
 log = logging.getLogger(__name__)
 
 PARALLEL_BLOBS = 3
-REMOVE_DEADLINE_S = 120.0
 LABEL_PULLED = "veil.dev/pulled"
 """This label marks the record of an image that came from a registry, and could come from there again."""
 LABEL_GUARDED = "veil.dev/guarded"
 """This label marks an image that was fetched with a caller's own login: the registry says who else may have it."""
 LABEL_FOR_ALL = "veil.dev/for-all"
 """This label of a pulled image says whether callers that are not trusted may have it without a question."""
+LABEL_INDEXES = "veil.dev/indexes"
+"""This label of a loaded image has the digests of its archive's indexes. A registry shows one of these for the image."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,12 +78,42 @@ class ContainerdImages:
     async def _find(self, full: str) -> tuple[UnpackedImage, Mapping[str, str]]:
         """Returns an image, and the labels of its record."""
         try:
-            record = (await self._connection.call("images", "Get", name=full)).image
+            record = await self._record_of(full)
             image = self._known.get(record.target.digest) or await self._read(full, record.target.digest)
         except NotFound as error:
             raise ImageUnavailable(f"image {full} is not on this node", hint="pull it first") from error
         self._known[record.target.digest] = image
         return image, record.labels
+
+    async def _record_of(self, full: str) -> Any:
+        """Returns the record of that name, or of a loaded image with that digest. Raises NotFound."""
+        try:
+            return (await self._connection.call("images", "Get", name=full)).image
+        except NotFound:
+            if (reference := parse_reference(full)).digest:
+                for record in (await self._connection.call("images", "List")).images:
+                    if reference.names(record.name, _digests(record)):
+                        return record
+            raise
+
+    async def pull_scoped(
+        self, reference: ImageReference, source: ImageSource, policy: PullPolicy | None, most_bytes: int | None
+    ) -> str:
+        """Does what :meth:`pull` does for an image with a scope, which comes from ``source``."""
+        full = str(reference)
+        async with self._pulls.setdefault(full, asyncio.Lock()):
+            with contextlib.suppress(ImageUnavailable):
+                if await self._snapshots.exists((await self.get(full)).chain):
+                    return reference.digest
+            if policy is PullPolicy.NEVER:
+                raise never_pulled(reference, guarded=False)
+            async with self._connection.lease(collects=True) as lease:
+                manifest, chain = await unpack_scoped(
+                    self._connection, self._snapshots, reference, source, lease=lease, most_bytes=most_bytes
+                )
+                await self._store_manifest(manifest, chain, lease)
+                await self._record(full, manifest, lease, {LABEL_PULLED: "true"})
+        return reference.digest
 
     async def pull(
         self, name: str, login: RegistryLogin | None, policy: PullPolicy | None, *, trusted: bool, most_bytes: int | None = None
@@ -141,9 +173,10 @@ class ContainerdImages:
         """What the registry has now, unless that is ``here``."""
         full, own = str(reference), usable(login)
         used = await asyncio.to_thread(self._registries.login, login, reference, trusted=trusted)
-        async with self._registries.source(reference, used, trusted=trusted) as source:
+        async with contextlib.AsyncExitStack() as stack:
             try:
                 async with asyncio.timeout(ask_timeout_s):
+                    source = await stack.enter_async_context(self._registries.source(reference, used, trusted=trusted))
                     manifest = await resolve(source, full)
             except TimeoutError as error:
                 raise ImageUnavailable(f"image {full}: its registry did not answer within {ask_timeout_s} s") from error
@@ -161,7 +194,7 @@ class ContainerdImages:
 
     async def list(self) -> "list[NamedImage]":
         found = (await self._connection.call("images", "List")).images
-        return [NamedImage(name=image.name, pulled=LABEL_PULLED in image.labels) for image in found]
+        return [NamedImage(name=image.name, pulled=LABEL_PULLED in image.labels, digests=_digests(image)) for image in found]
 
     async def size_bytes(self, name: str) -> int:
         try:
@@ -173,14 +206,14 @@ class ContainerdImages:
     async def remove(self, name: str) -> None:
         """Removes an image; containerd collects what nothing else needs before it answers."""
         with contextlib.suppress(NotFound):
-            await self._connection.call("images", "Delete", deadline_s=REMOVE_DEADLINE_S, name=name, sync=True)
+            await self._connection.call("images", "Delete", deadline_s=COLLECT_DEADLINE_S, name=name, sync=True)
 
     async def load(self, name: str, archive: Path) -> str:
         """Loads an archive under ``name`` and returns its digest. Raises ImageUnavailable, DigestMismatch."""
         async with LayoutSource(archive) as source:
             full = str(parse_reference(name))
             manifest = await resolve(source, full)
-            await self._ingest(full, source, manifest)
+            await self._ingest(full, source, manifest, labels={LABEL_INDEXES: " ".join(manifest.indexes)})
             return manifest.descriptor.digest
 
     async def _ingest(
@@ -189,7 +222,7 @@ class ContainerdImages:
         source: ImageSource,
         manifest: Manifest,
         *,
-        labels: Mapping[str, str] = MappingProxyType({}),
+        labels: Mapping[str, str],
         most_bytes: int | None = None,
     ) -> None:
         if most_bytes is not None and sum(layer.size_bytes for layer in manifest.layers) > most_bytes:
@@ -257,8 +290,14 @@ class ContainerdImages:
         """``digest``: what the name stands for, a manifest or (as others file images here) an index."""
         manifest = await resolve(_Kept(self._connection, digest), name)
         config = parse_config(await content.read_json(self._connection, manifest.config.digest), name)
-        layers = tuple(accumulate(config.diff_ids, chain_id))
-        return UnpackedImage(manifest.descriptor.digest, layers, config.defaults)
+        reference = parse_reference(name)
+        layers = tuple(accumulate(config.diff_ids, partial(chain_id, scope=reference.scope), initial=""))[1:]
+        return UnpackedImage(reference.digest if reference.scope else manifest.descriptor.digest, layers, config.defaults)
+
+
+def _digests(record: Any) -> tuple[str, ...]:
+    """A pulled image has none: whether a caller may have it is decided by its name."""
+    return () if LABEL_PULLED in record.labels else (record.target.digest, *record.labels.get(LABEL_INDEXES, "").split())
 
 
 class _Kept:

@@ -1,0 +1,1 @@
+"""Brings the images that a tenant has loaded at its home node to the nodes that hold its replicas."""

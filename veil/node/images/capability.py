@@ -1,0 +1,52 @@
+"""Adds the way of a namespace's loaded images to the node."""
+
+import asyncio
+from collections.abc import Mapping
+
+from veil.mesh.ports import Handler
+from veil.node.images.fetching import HomeSource
+from veil.node.parts.capability import Capability, CoreParts
+from veil.placement.rules.eligibility import anchored
+from veil.runtime.containerd import ContainerdRuntime
+from veil.runtime.images.namespace_images import NamespaceImages
+from veil.runtime.images.reference import ImageReference
+from veil.types import NamespaceId, PeerId, namespace_of
+from veil.wire.codec import decode, encode
+from veil.wire.objects import namespace_id
+from veil.wire.peers.images import IMAGE_PIECE, ImagePiece, ImagePieceQuestion
+
+
+class ImagesCapability(Capability):
+    """Plays both roles: a home node gives pieces, and a holder's runtime fetches them."""
+
+    def __init__(self, node: CoreParts) -> None:
+        self._state, self._base = node.state, node.base
+        if isinstance(node.base.runtime, ContainerdRuntime):
+            node.base.runtime.home_source = self._source
+
+    def protocols(self) -> Mapping[str, Handler]:
+        return {IMAGE_PIECE: self._serve}
+
+    def _source(self, reference: ImageReference) -> HomeSource:
+        homes = self._state.view.access.homes(namespace_id(reference.namespace))
+        return HomeSource(self._state.mesh, homes, reference, self._base.clock)
+
+    async def _serve(self, sender: PeerId, payload: bytes) -> bytes:
+        question = decode(payload, ImagePieceQuestion)
+        namespace, data = namespace_id(question.namespace), None
+        if not self._state.follower.caught_up or not self._holds(sender, namespace):
+            return encode(ImagePiece("refused"))
+        if self._state.viewpoint.gives_images(namespace):
+            images = NamespaceImages(self._base.settings.directory, question.namespace)
+            data = await asyncio.to_thread(images.read, question.digest, question.offset, question.count)
+        return encode(ImagePiece("absent") if data is None else ImagePiece("given", data))
+
+    def _holds(self, peer: PeerId, namespace: NamespaceId) -> bool:
+        """True if the gate has admitted ``peer`` for a replica of the namespace that is wanted and has not ended."""
+        holders = self._state.reports.holders
+        for object_id in holders.held_by(peer):
+            if namespace_of(object_id) == namespace and (workload := anchored(self._state.view, object_id)) is not None:
+                places = holders.still_wanted(object_id, workload.generation, workload.envelope.replicas).values()
+                if any(holder.peer == peer and status.phase not in ("Succeeded", "Failed") for holder, status in places):
+                    return True
+        return False
