@@ -8,7 +8,7 @@ from contextlib import contextmanager
 import pytest
 
 from tests.organisations.founders import Founders
-from tests.package.machines import DebianMachine, founders_with
+from tests.package.machines import LOAD_IMAGE, DebianMachine, founders_with
 from veil.types import Obj
 
 pytestmark = pytest.mark.timeout(3600)
@@ -16,7 +16,6 @@ pytestmark = pytest.mark.timeout(3600)
 DEFAULTS = "\n\n\n\n"
 """Accepts three founders, the standard sizes and the whole machine."""
 
-LOAD_IMAGE = "veil image load busybox.tar"
 SPEC = "veil get namespaces.veil.dev city -o 'jsonpath={.spec}'"
 
 

@@ -24,6 +24,7 @@ from tests.waiting import eventually
 PAGE = "how-to/install.md"
 JOURNALS = CHECKOUT / ".artifacts" / "package"
 TIMEOUT_S = 1200.0
+LOAD_IMAGE = "veil image load busybox.tar --name busybox:1.36 --dir /var/lib/veil"
 
 SETTINGS = {"VEIL_CAPACITY_DISK_GIB": "4", "VEIL_EVALUATOR_THREADS": "1"}
 """These are needed only because all machines share one disk and one processor."""

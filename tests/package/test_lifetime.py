@@ -9,7 +9,7 @@ from collections.abc import Sequence
 import pytest
 
 from tests.organisations.founders import Founders
-from tests.package.machines import DebianMachine, founders_with
+from tests.package.machines import LOAD_IMAGE, DebianMachine, founders_with
 from tests.package.systems import OLDER, RELEASED, TAR
 from veil import __version__
 
@@ -61,7 +61,7 @@ def test_debian_13_installs_founds_updates_and_removes() -> None:
         await _install(clinic, lab, by_tar=city)
         footprints = [server.says(FOOTPRINT) for server in servers]
         await founders.found_three()
-        await clinic.run("veil image load busybox.tar -n clinic --dir /var/lib/veil")
+        await clinic.run(f"{LOAD_IMAGE} -n clinic")
         await founders.types(clinic.operator, "5. Use it").ends()
         await clinic.run(DATA)
         await _check_health(servers)
@@ -90,7 +90,7 @@ def test_debian_12_with_the_last_release_is_taken_over_with_its_data() -> None:
         clinic, lab, city = servers
         await founders.found_three(machine_answers="\n")
         for server in servers:
-            await server.run("veil image load busybox.tar --dir /var/lib/veil")
+            await server.run(LOAD_IMAGE)
         await founders.types(clinic.operator, "5. Use it").ends()
         await clinic.run(DATA)
         await lab.run("sed -i s/^RestartSec=5/RestartSec=2/ /etc/systemd/system/veil-chain.service; touch /opt/veil/notes.txt")
