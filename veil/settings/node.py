@@ -28,7 +28,7 @@ class NodeSettings:
         "VEIL_CHAIN_RPC", "Ethereum JSON-RPC endpoints, comma separated: with three, the node detects one that lies", value.urls
     )
     contract: str = setting("VEIL_CONTRACT_ADDRESS", "the VeilRegistry's address (the proxy)")
-    contract_block: int = setting("VEIL_CONTRACT_BLOCK", "the block in which the registry was deployed", int, 0)
+    contract_block: int = setting("VEIL_CONTRACT_BLOCK", "the block in which the registry was deployed", value.whole_number, 0)
     operator_keystore: str = setting(
         "VEIL_OPERATOR_KEYSTORE",
         "what signs transactions: a JSON keystore, a file with a raw key, or a signing server (URL#ADDRESS); empty for "

@@ -74,15 +74,29 @@ def fee(text: str) -> int:
     return wei(found[1], found[2])
 
 
+def _fraction(text: str) -> float:
+    try:
+        return float(text)
+    except ValueError:
+        raise ValueError("must be a number, such as 0.5") from None
+
+
+def whole_number(text: str) -> int:
+    try:
+        return int(text)
+    except ValueError:
+        raise ValueError("must be written in whole numbers") from None
+
+
 def share(text: str) -> float:
-    value = float(text)
+    value = _fraction(text)
     if not 0 < value <= 1:
         raise ValueError("must be over 0 and at most 1")
     return value
 
 
 def count(text: str) -> int:
-    value = int(text)
+    value = whole_number(text)
     if value < 0:
         raise ValueError("must be 0 or more")
     return value
@@ -99,7 +113,7 @@ def at_most(largest: int) -> Callable[[str], int]:
 
 def between(least: int, most: int) -> Callable[[str], int]:
     def parse(text: str) -> int:
-        if not least <= (value := int(text)) <= most:
+        if not least <= (value := whole_number(text)) <= most:
             raise ValueError(f"must be {least} to {most}")
         return value
 
@@ -160,7 +174,7 @@ def mirrors(text: str) -> tuple[tuple[str, str], ...]:
 def ports(text: str) -> tuple[range, ...]:
     """Each alone, or first-last."""
     pairs = [part.strip().partition("-") for part in text.split(",") if part.strip()]
-    ports = tuple(range(int(first), int(last or first) + 1) for first, _, last in pairs)
+    ports = tuple(range(whole_number(first), whole_number(last or first) + 1) for first, _, last in pairs)
     if any(not part or part[0] < 1 or part[-1] > PORT_MAX for part in ports) or len(ports) > HOST_PORTS_MAX:
         raise ValueError(f"must be ports or first-last, comma separated, at most {HOST_PORTS_MAX}")
     return ports
@@ -168,7 +182,7 @@ def ports(text: str) -> tuple[range, ...]:
 
 def site_ports(text: str) -> SitePorts:
     """Two different ones."""
-    found = [int(part) for part in texts(text)]
+    found = [whole_number(part) for part in texts(text)]
     if len(found) != 2 or len(set(found)) != 2 or not all(1 <= port <= PORT_MAX for port in found):
         raise ValueError("must be two ports, such as 80,443")
     return SitePorts(*found)

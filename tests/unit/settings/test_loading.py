@@ -133,3 +133,9 @@ def test_a_secret_reserve_is_bounded_and_for_machines_only(tmp_path: Path) -> No
     for wrong in ({setting: "51"}, {setting: "-1"}, {setting: "0.1"}, {setting: "10", "VEIL_RUNTIME": "kubernetes"}):
         with pytest.raises(ConfigInvalid, match=setting):
             load_settings(tmp_path, NEEDED | wrong)
+
+
+def test_no_setting_answers_a_word_with_pythons_own_message(tmp_path: Path) -> None:
+    with pytest.raises(ConfigInvalid, match="VEIL_NODE_QUOTA: 'many' must be") as raised:
+        load_settings(tmp_path, dict.fromkeys(settings_by_variable(), "many"))
+    assert [line for line in raised.value.message.splitlines() if "invalid literal" in line or "could not convert" in line] == []
