@@ -66,7 +66,7 @@ class PlacePool:
                 self._send_offers()
                 await self._wait_until_taken()
         except (VeilError, TimeoutError) as error:
-            log.warning("%d workloads get no pool, and are placed one by one: %s", len(self._workloads), error or "too slow")
+            log.warning("%d workloads get no pool, and are placed one by one: %s", len(self._workloads), str(error) or "too slow")
         finally:
             offering.cancel()
         if self._host.generation(self.envelope.object_id) is not None:
