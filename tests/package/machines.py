@@ -54,7 +54,12 @@ class DebianMachine:
             (self.root / "etc" / name).write_text(text + "\n")
         operator.home = self.root / "root"
         (operator.home / "veil.deb").symlink_to("/srv/veil/veil.deb")
-        operator.environment = SETTINGS | {"HOME": "/root", "ADDRESS": operator.machine.cable.wire.address}
+        operator.environment = SETTINGS | {
+            "HOME": "/root",
+            "DEBIAN_FRONTEND": "noninteractive",
+            "TERM": "dumb",
+            "ADDRESS": operator.machine.cable.wire.address,
+        }
 
     def boot(self) -> None:
         command = ["systemd-nspawn", "--quiet", "--register=no", "--keep-unit", "--console=passive", "--capability=all"]

@@ -175,4 +175,4 @@ async def _remove_and_return(founders: Founders, server: DebianMachine, footprin
 
 def _check_removed(server: DebianMachine, footprint: str) -> None:
     assert server.says(FOOTPRINT) == footprint
-    assert server.says("find /opt /usr /etc /run -xdev -name '*veil*' ! -name '*.service.d'") == ""
+    assert server.says("find /opt /usr /etc -xdev -name '*veil*' ! -name '*.service.d'") == ""

@@ -1,6 +1,7 @@
 """Installs a release, also over an older one whose services run."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 
 from veil import __version__
@@ -25,24 +26,32 @@ def update(installation: Installation, source: Path, services: Sequence[Service]
         with steps.step(f"it is installed in {installation.prefix}"):
             installation.stage(source, may_link=from_deb)
             plain_copies = _update_unit_copies(installation, source)
-            # The chain stops first: its validator takes a while to withdraw, and the node has to be back within a lease.
-            for service in services:
-                units.systemctl("stop", service.unit)
-            installation.switch()
-            if from_deb:
-                installation.remove_local_files()
-            else:
-                installation.add_local_files()
-            _remove_unit_copies(plain_copies)
+            with _stopped(services):
+                installation.switch()
+                if from_deb:
+                    installation.remove_local_files()
+                else:
+                    installation.add_local_files()
+                _remove_unit_copies(plain_copies)
+        for service in services:
+            with steps.step(f"{service.unit} is back"):
+                service.wait_until_back(faults_before[service])
+    finally:
+        installation.clean()
+
+
+@contextmanager
+def _stopped(services: Sequence[Service]) -> Iterator[None]:
+    """The chain stops first: its validator takes a while to withdraw, and the node has to be back within a lease."""
+    try:
+        for service in services:
+            units.systemctl("stop", service.unit)
+        yield
     finally:
         if units.has_systemd():
             units.systemctl("daemon-reload")
         for service in services:
             units.systemctl("start", service.unit)
-        installation.clean()
-    for service in services:
-        with steps.step(f"{service.unit} is back"):
-            service.wait_until_back(faults_before[service])
 
 
 def _check(installation: Installation, services: Sequence[Service]) -> None:
