@@ -15,6 +15,7 @@ from typing import Any
 import msgspec
 
 from veil.access.users import AUTHENTICATED, ApiUser
+from veil.bounded_dict import BoundedDict
 from veil.types import Clock, rfc3339
 
 log = logging.getLogger(__name__)
@@ -42,8 +43,8 @@ class AccessLog:
         self._clock = clock
         self._file = -1
         self._size = 0
-        self._lately: OrderedDict[tuple[object, ...], float] = OrderedDict()
-        self._refused: OrderedDict[str, int] = OrderedDict()
+        self._recent: OrderedDict[tuple[object, ...], float] = OrderedDict()
+        self._refused = BoundedDict[str, int](ADDRESSES_MAX)
         """How often, by address."""
 
     # Many arguments: each is a field of an audit event.
@@ -92,8 +93,6 @@ class AccessLog:
         """Somebody could not prove who it is. Noted for each address at the first, second, fourth, … time."""
         count = self._refused.pop(source, 0) + 1
         self._refused[source] = count
-        if len(self._refused) > ADDRESSES_MAX:
-            self._refused.popitem(last=False)
         if count & (count - 1) == 0:
             self.note(verb, user="system:anonymous", code=401, path=path, source=source, agent=agent)
 
@@ -103,11 +102,11 @@ class AccessLog:
             self._file = -1
 
     def _is_repeated(self, request: tuple[object, ...], now_s: float) -> bool:
-        while self._lately and next(iter(self._lately.values())) <= now_s - REPEATED_S:
-            self._lately.popitem(last=False)
-        if request in self._lately:
+        while self._recent and next(iter(self._recent.values())) <= now_s - REPEATED_S:
+            self._recent.popitem(last=False)
+        if request in self._recent:
             return True
-        self._lately[request] = now_s
+        self._recent[request] = now_s
         return False
 
     def _write(self, event: dict[str, Any]) -> None:

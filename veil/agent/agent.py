@@ -41,6 +41,7 @@ from veil.agent.troubles import Troubles
 from veil.agent.volumes.directories import Volumes
 from veil.agent.warnings import InstanceWarnings
 from veil.concurrency.loops import kept_up, on_beat
+from veil.concurrency.task_set import cancel_and_wait
 from veil.concurrency.work_queue import WorkQueue
 from veil.errors import DeadlineExceeded, RuntimeUnavailable, VeilError
 from veil.runtime.images.reference import in_scope
@@ -191,9 +192,7 @@ class Agent:
 
     async def close(self) -> None:
         """Stops the agent's tasks. Containers go on."""
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await cancel_and_wait(*self._tasks)
         await self._queue.close()
         await self._prober.close()
         await self._images.close()

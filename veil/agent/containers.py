@@ -13,6 +13,7 @@ from veil.agent.plan.keys import LABEL_CONTAINER, PAUSE, grace_of, is_added, own
 from veil.agent.plan.spec import GRACE_DEFAULT_S, InstancePlan
 from veil.agent.probing.before_stop import LEAST_S, BeforeStop
 from veil.agent.probing.probe_calls import ProbeCalls
+from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import NotFound
 from veil.manifest.validation.rules import CONTAINERS_MAX
 from veil.runtime.ports import Container, ContainerSpec, ContainerState, Runtime
@@ -115,8 +116,7 @@ class Containers:
             await asyncio.wait((stopping,))
         finally:
             del self._stopping[id]
-            stopping.cancel()
-            await asyncio.gather(stopping, return_exceptions=True)
+            await cancel_and_wait(stopping)
         if stopping.cancelled():
             await self._runtime.stop(id, grace_s=0.0)
         else:

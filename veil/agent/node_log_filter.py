@@ -8,6 +8,7 @@ import logging
 import re
 from collections.abc import Iterable
 
+from veil.bounded_dict import BoundedDict
 from veil.wire.objects import Resources
 
 HIDDEN = "…"
@@ -27,7 +28,7 @@ class FigureFilter(logging.Filter):
 
     def __init__(self) -> None:
         super().__init__()
-        self._figures: dict[str, None] = {}
+        self._figures = BoundedDict[str, None](REMEMBERED)
 
     def learn(self, resources: Iterable[Resources]) -> None:
         """Hides from now on the figures that these resources ask for."""
@@ -35,8 +36,6 @@ class FigureFilter(logging.Filter):
             self._figures |= dict.fromkeys(_of_cpu(container.cpu_milli))
             for size_bytes in (container.memory_bytes, container.disk_bytes):
                 self._figures |= dict.fromkeys(_of_bytes(size_bytes))
-        while len(self._figures) > REMEMBERED:
-            del self._figures[next(iter(self._figures))]
 
     def filter(self, record: logging.LogRecord) -> bool:
         if isinstance(record.args, tuple):

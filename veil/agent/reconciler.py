@@ -35,6 +35,7 @@ from veil.agent.status import (
 )
 from veil.agent.volumes.directories import VolumeKind
 from veil.concurrency.slots import NamespaceSlots
+from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import InvalidInput, StorageUnavailable
 from veil.runtime.ports import Container, ContainerState
 from veil.store.journal import RestartRow
@@ -197,8 +198,7 @@ class InstanceReconciler:
                     return stopping.result()
                 await self._decide(key, plan)
         finally:
-            stopping.cancel()
-            await asyncio.gather(stopping, return_exceptions=True)
+            await cancel_and_wait(stopping)
         return await self._containers.stop_all(running, grace_s=0)
 
     async def _waits(self, desired: DesiredInstance, plan: InstancePlan) -> bool:

@@ -4,13 +4,13 @@ Who deletes a pod expects another one in its place. Here the replica keeps its n
 another pod (:mod:`veil.rollout.pod_identity`) once nothing of the old one runs. Until then it is shown as being deleted.
 """
 
-import asyncio
 import logging
 from collections.abc import Callable
 from datetime import UTC, datetime
 
 from veil.api.kubernetes.pods import has_ended
 from veil.api.ports import ExecSource
+from veil.concurrency.task_set import TaskSet
 from veil.errors import Conflict, VeilError
 from veil.manifest.ending import is_to_end
 from veil.manifest.kubernetes.task_pools import is_task
@@ -29,7 +29,7 @@ class PodRestarts:
         self._store = store
         self._execs = execs
         self._clock = clock
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = TaskSet()
 
     async def replace(self, instance: Obj, *, grace_s: int | None, user: str = "") -> None:
         """Restarts the Instance of a pod that a client deletes. `kubectl drain` does that, too, and waits for pods to be gone
@@ -61,15 +61,11 @@ class PodRestarts:
         session = await self._execs.restart(instance, grace_s=grace_s, user=user)
         now = rfc3339(self._clock.now_s())
         self._annotate(instance, lambda known: {ENDING_SINCE: now})
-        task = asyncio.create_task(self._follow(instance, session))
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+        self._tasks.start(self._follow(instance, session))
 
     async def close(self) -> None:
         """Stops following restarts; those that were begun go on."""
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await self._tasks.close()
 
     async def _follow(self, instance: Obj, session: ExecSession) -> None:
         try:

@@ -22,6 +22,7 @@ from veil.api.kubernetes.held_pods import HeldPods, with_last_status
 from veil.api.status import status_of
 from veil.api.streams.websockets import PatientSocket
 from veil.api.targets import is_true
+from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import InvalidInput, VeilError
 from veil.kube_rules.selectors import Match
 from veil.rollout.instance import PLAN_HEADER, can_change_plan
@@ -140,9 +141,7 @@ class Watch:
                     return
                 quiet_since = self._store.resource_version
         finally:
-            for task in (*ends, following):
-                task.cancel()
-            await asyncio.gather(*ends, following, return_exceptions=True)
+            await cancel_and_wait(*ends, following)
 
     async def _next_line(self, events: AsyncIterator[WatchEvent], is_news: IsNews | None) -> bytes:
         while not (line := self._event(await anext(events), is_news)):
@@ -243,9 +242,7 @@ async def _respond_by_socket(request: web.Request, lines: AsyncIterator[bytes]) 
     try:
         await asyncio.wait(work, return_when=asyncio.FIRST_COMPLETED)
     finally:
-        for task in work:
-            task.cancel()
-        await asyncio.gather(*work, return_exceptions=True)
+        await cancel_and_wait(*work)
         await lines.aclose()  # type: ignore[attr-defined]
     await socket.close()
     return socket

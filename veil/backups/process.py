@@ -19,6 +19,7 @@ import psutil
 from veil.backups.diagnosis import RETRYING, is_hopeless
 from veil.backups.failures import BackupFailed, BackupReason
 from veil.backups.relay import RepositoryRelay
+from veil.concurrency.task_set import cancel_and_wait
 from veil.confinement import jail
 from veil.processes import subprocesses
 
@@ -103,9 +104,7 @@ class ResticProcess:
             for one in done:
                 one.result()
         finally:
-            for one in both:
-                one.cancel()
-            await asyncio.gather(*both, return_exceptions=True)
+            await cancel_and_wait(*both)
 
     def _complained(self, printed: bytes) -> None:
         line, lines = printed.decode(errors="replace").rstrip()[:COMPLAINT_MAX], self._outcome.complaints

@@ -13,6 +13,7 @@ from ipaddress import ip_address
 
 from veil.backups.failures import BackupFailed, BackupReason
 from veil.backups.repositories import S3Place, SftpPlace
+from veil.concurrency.task_set import TaskSet
 from veil.errors import Forbidden
 from veil.outbound.hosts import Hosts
 from veil.outbound.servers import Server
@@ -54,7 +55,7 @@ class RepositoryRelay:
         self._place = place
         self._hosts = hosts
         self._tunnels = isinstance(place, S3Place) and place.tls and inside_address(place) == INSIDE
-        self._carrying: set[asyncio.Task[None]] = set()
+        self._connections = TaskSet()
         self.failure: BackupFailed | None = None
 
     @contextlib.asynccontextmanager
@@ -65,17 +66,13 @@ class RepositoryRelay:
             yield
         finally:
             server.close()
-            for task in self._carrying:
-                task.cancel()
-            await asyncio.gather(*self._carrying, return_exceptions=True)
+            await self._connections.close()
 
     def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        if len(self._carrying) >= CONNECTIONS_MAX:
+        if len(self._connections) >= CONNECTIONS_MAX:
             writer.transport.abort()
             return
-        task = asyncio.create_task(self._carry(reader, writer))
-        self._carrying.add(task)
-        task.add_done_callback(self._carrying.discard)
+        task = self._connections.start(self._carry(reader, writer))
         task.add_done_callback(lambda _: writer.close())
 
     async def _carry(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -4,9 +4,9 @@ The contract takes its stake for that, also a stake that comes later. A node rep
 """
 
 import logging
-from collections import OrderedDict
 from dataclasses import dataclass
 
+from veil.bounded_dict import BoundedDict
 from veil.channel.signatures import ChannelSignatures
 from veil.types import Address, NamespaceId
 from veil.wire.channel import Attested, Update
@@ -45,8 +45,8 @@ class Forks:
 
     def __init__(self, signatures: ChannelSignatures) -> None:
         self._signatures = signatures
-        self._seen: OrderedDict[tuple[NamespaceId, int, Address], UpdateReceipt] = OrderedDict()
-        self._told: set[tuple[NamespaceId, int, Address]] = set()
+        self._seen = BoundedDict[tuple[NamespaceId, int, Address], UpdateReceipt](REMEMBERED)
+        self._reported: set[tuple[NamespaceId, int, Address]] = set()
         self.found: list[Fork] = []
 
     def see(self, attested: Attested) -> None:
@@ -58,11 +58,9 @@ class Forks:
                 continue
             key, receipt = (update.namespace, update.number, operator), UpdateReceipt(update, signature)
             before = self._seen.setdefault(key, receipt)
-            if digest(before.update) != digest(update) and key not in self._told:
+            if digest(before.update) != digest(update) and key not in self._reported:
                 log.error("%s signed for two updates with number %d: its stake is liable", operator, update.number)
                 if operator == self._signatures.account:
                     log.error(TAKE_ANOTHER_ACCOUNT)
-                self._told.add(key)
+                self._reported.add(key)
                 self.found.append(Fork(operator, before, receipt))
-        while len(self._seen) > REMEMBERED:
-            self._seen.popitem(last=False)

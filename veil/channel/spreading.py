@@ -10,6 +10,7 @@ from veil.channel.collecting import TooFewReceipts
 from veil.channel.forks import Forks
 from veil.channel.ledgers import Ledgers
 from veil.channel.members import Members
+from veil.concurrency.task_set import TaskSet
 from veil.errors import Conflict, VeilError
 from veil.mesh.ports import Mesh
 from veil.types import NamespaceId, PeerId
@@ -44,19 +45,15 @@ class Spreading:
         self._checking = checking
         self._catching_up = catching_up
         self._forks = forks
-        self._telling: set[asyncio.Task[None]] = set()
+        self._tasks = TaskSet()
         mesh.serve(CERTIFIED, self._hear)
 
     async def close(self) -> None:
-        for task in self._telling:
-            task.cancel()
-        await asyncio.gather(*self._telling, return_exceptions=True)
+        await self._tasks.close()
 
     def tell(self, attested: Attested) -> None:
         """Everybody who is there. Returns at once."""
-        task = asyncio.create_task(self._tell_all(encode(attested)), name="spread an update")
-        self._telling.add(task)
-        task.add_done_callback(self._telling.discard)
+        self._tasks.start(self._tell_all(encode(attested)), name="spread an update")
 
     async def _tell_all(self, payload: bytes) -> None:
         at_once = asyncio.Semaphore(AT_ONCE)  # noqa: TID251 - only this call fills it

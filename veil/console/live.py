@@ -16,6 +16,7 @@ import msgspec
 from aiohttp import WSMsgType, web
 
 from veil.concurrency.loops import Backoff
+from veil.concurrency.task_set import cancel_and_wait
 from veil.console.relay import HEARTBEAT_S
 from veil.console.upstream import FAILURES, Upstream
 from veil.types import Obj
@@ -50,9 +51,7 @@ async def follow(request: web.Request, node: Upstream) -> web.StreamResponse:
                     work = _read_log if path.partition("?")[0].endswith("/log") else _watch
                     followed[name] = asyncio.create_task(work(socket, node, name, path))
     finally:
-        for task in followed.values():
-            task.cancel()
-        await asyncio.gather(*followed.values(), return_exceptions=True)
+        await cancel_and_wait(*followed.values())
     return socket
 
 

@@ -5,6 +5,7 @@ from collections.abc import Awaitable, Callable
 
 from aiohttp import ClientWebSocketResponse, WSMsgType, web
 
+from veil.concurrency.task_set import cancel_and_wait
 from veil.console.guards import refusal
 from veil.console.upstream import FAILURES, Upstream
 
@@ -66,9 +67,7 @@ async def _connect(request: web.Request, node: Upstream) -> web.StreamResponse:
             try:
                 await asyncio.wait(ways, return_when=asyncio.FIRST_COMPLETED)
             finally:
-                for way in ways:
-                    way.cancel()
-                await asyncio.gather(*ways, return_exceptions=True)
+                await cancel_and_wait(*ways)
                 await page.close()
             return page
     except FAILURES as error:

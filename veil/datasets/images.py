@@ -2,8 +2,8 @@
 
 import asyncio
 import contextlib
-from collections import OrderedDict
 
+from veil.bounded_dict import BoundedDict
 from veil.datasets.programs import DatasetProgram
 from veil.errors import ImageUnavailable, VeilError
 from veil.runtime.images.credentials import RegistryLogin
@@ -23,7 +23,7 @@ class DatasetImages:
     def __init__(self, runtime: Runtime, verifier: SignatureVerifier) -> None:
         self._runtime = runtime
         self._verifier = verifier
-        self._manifests: OrderedDict[tuple[str, bool], str] = OrderedDict()
+        self._manifests = BoundedDict[tuple[str, bool], str](TAGS_MAX)
         self._lookups: dict[tuple[str, bool], asyncio.Task[None]] = {}
 
     @property
@@ -60,7 +60,5 @@ class DatasetImages:
         try:
             with contextlib.suppress(VeilError):  # the next question asks again
                 self._manifests[image, own] = await self.loaded(image, own=own)
-            if len(self._manifests) > TAGS_MAX:
-                self._manifests.popitem(last=False)
         finally:
             del self._lookups[image, own]

@@ -10,7 +10,6 @@ import logging
 import socket
 import ssl
 import time
-from collections.abc import Coroutine
 from typing import NamedTuple
 
 from aiohttp import web
@@ -18,6 +17,7 @@ from aiohttp.typedefs import Handler
 from aiohttp.web_protocol import RequestHandler
 
 from veil.concurrency.deadlines import Deadline, rest
+from veil.concurrency.task_set import TaskSet
 from veil.mesh.admission import Admission, Rate, network_of
 
 log = logging.getLogger(__name__)
@@ -70,7 +70,7 @@ class WebPort:
         """The longest there first."""
         self._silent: set[RequestHandler] = set()
         self._listeners: list[socket.socket] = []
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = TaskSet()
 
     def watch(self, app: web.Application) -> None:
         """Has ``app`` tell which connections are used, and by whom."""
@@ -86,13 +86,12 @@ class WebPort:
             listener = socket.create_server(place, family=family, backlog=BACKLOG)
             listener.setblocking(False)
             self._listeners.append(listener)
-            self._begin(self._accept(listener, runner))
+            self._tasks.start(self._accept(listener, runner))
         return self._port()
 
     def close(self) -> None:
         """Takes no more connections; those that are there are the runner's."""
-        for task in self._tasks:
-            task.cancel()
+        self._tasks.cancel()
         for listener in self._listeners:
             listener.close()
         self._listeners.clear()
@@ -106,11 +105,6 @@ class WebPort:
     def _port(self) -> int:
         return int(self._listeners[0].getsockname()[1]) if self._listeners else 0
 
-    def _begin(self, coroutine: Coroutine[None, None, None]) -> None:
-        task = asyncio.create_task(coroutine)
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
-
     async def _accept(self, listener: socket.socket, runner: web.AppRunner) -> None:
         loop = asyncio.get_running_loop()
         while True:
@@ -121,7 +115,7 @@ class WebPort:
                 await asyncio.sleep(RETRY_S)
                 continue
             if self._admission.admit(address[0]):
-                self._begin(self._serve(connection, address[0], runner))
+                self._tasks.start(self._serve(connection, address[0], runner))
             else:
                 connection.close()
 

@@ -17,6 +17,7 @@ from typing import SupportsIndex
 from tenacity import AsyncRetrying, retry_if_exception, wait_exponential_jitter
 
 from veil.concurrency.loops import cleanup_timeout
+from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import MeshUnavailable, VeilError, WireInvalid
 from veil.mesh import control
 from veil.mesh.control import Leave, Ready, StartFailed
@@ -123,8 +124,7 @@ class Child:
                 async with cleanup_timeout(LEAVE_TIMEOUT_S):
                     await self._process.wait()
         if self._supervisor is not None:
-            self._supervisor.cancel()
-            await asyncio.gather(self._supervisor, return_exceptions=True)
+            await cancel_and_wait(self._supervisor)
             self._supervisor = None
 
     def send(self, head: control.ToMeshd, payload: bytes = b"") -> bool:

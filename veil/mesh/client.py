@@ -13,6 +13,7 @@ from dataclasses import asdict
 from pathlib import Path
 
 from veil import errors
+from veil.concurrency.task_set import TaskSet
 from veil.errors import DeadlineExceeded, DigestMismatch, LimitExceeded, MeshUnavailable, NotFound, VeilError
 from veil.identity import Identity, peer_id_text
 from veil.mesh.blobs import BlobStore
@@ -107,7 +108,7 @@ class LibP2PMesh:
         self._own = Member(peer=self.peer_id, state=PeerState.ALIVE, incarnation=0)
         self._calls: dict[int, asyncio.Future[tuple[Done, bytes]]] = {}
         self._numbers = itertools.count(1)
-        self._serving: set[asyncio.Task[None]] = set()
+        self._serving = TaskSet()
         self._child = Child(
             setup=self._setup, seed=identity.seed, on_message=self._take, on_start=self._resume, on_end=self._interrupt
         )
@@ -139,9 +140,7 @@ class LibP2PMesh:
 
     async def close(self) -> None:
         await self._child.stop()
-        for task in self._serving:
-            task.cancel()
-        await asyncio.gather(*self._serving, return_exceptions=True)
+        await self._serving.close()
         self._feed.close()
         if self._opened is not None:
             self._opened.close()
@@ -286,9 +285,7 @@ class LibP2PMesh:
                 if future is not None and not future.done():
                     future.set_result((head, payload))
             case Serve():
-                task = asyncio.create_task(self._serve(head, payload))
-                self._serving.add(task)
-                task.add_done_callback(self._serving.discard)
+                self._serving.start(self._serve(head, payload))
             case MemberSeen():
                 self._see(head)
             case Linked():

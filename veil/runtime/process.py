@@ -22,6 +22,7 @@ from pathlib import Path
 
 import psutil
 
+from veil.concurrency.task_set import cancel_and_wait
 from veil.durable import replacing
 from veil.errors import ContainerFailed, DeadlineExceeded, NotFound
 from veil.processes import subprocesses
@@ -78,9 +79,7 @@ class ProcessRuntime:
                 self._watch(view.id)
 
     async def close(self) -> None:
-        for watch in self._watches.values():
-            watch.cancel()
-        await asyncio.gather(*self._watches.values(), return_exceptions=True)
+        await cancel_and_wait(*self._watches.values())
         self._watches.clear()
 
     async def version(self) -> str:

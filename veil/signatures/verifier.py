@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from veil.concurrency.slots import NamespaceSlots
+from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import DeadlineExceeded, ImageUnavailable, VeilError
 from veil.runtime.images.credentials import RegistryLogin
 from veil.runtime.images.reference import has_registry, parse_reference
@@ -122,9 +123,7 @@ class SignatureVerifier:
 
     async def close(self) -> None:
         running = list(self._running.values())
-        for task in running:
-            task.cancel()
-        await asyncio.gather(*running, return_exceptions=True)
+        await cancel_and_wait(*running)
 
     def _at_hand(self, image: ImageToVerify, signers: tuple[ImageSigner, ...]) -> SignatureVerdict | None:
         try:

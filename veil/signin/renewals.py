@@ -12,6 +12,7 @@ from weakref import WeakValueDictionary
 from msgspec.structs import replace
 
 from veil.access.users import ApiUser
+from veil.concurrency.task_set import TaskSet
 from veil.errors import Forbidden, Unavailable
 from veil.signin.provider import OidcProvider, ProviderFailure, ProviderRefusal
 from veil.signin.tokens import IssuedToken, IssuedTokens, ProviderSession
@@ -31,7 +32,7 @@ class SessionRenewals:
         self._tokens = tokens
         self._clock = clock
         self._turns: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
-        self._under_way: set[asyncio.Task[None]] = set()
+        self._tasks = TaskSet(on_error=lambda _: None)  # the caller gets it
 
     def sessions(self, subject: str | None = None) -> list[ProviderSession]:
         """Returns the sessions that can be renewed, of one person or of all. The newest is first, and shared ones count once."""
@@ -48,15 +49,12 @@ class SessionRenewals:
 
     async def renew(self, session: ProviderSession) -> None:
         """Confirms, suspends or ends the session. An outage changes nothing. The renewal outlasts a cancelled caller."""
-        task = asyncio.create_task(self._renew_in_turn(session))
-        self._under_way.add(task)
-        task.add_done_callback(self._under_way.discard)
+        task = self._tasks.start(self._renew_in_turn(session))
         await asyncio.shield(task)
 
     async def close(self) -> None:
         """Waits for the renewals under way: their answers have the only refresh tokens that the provider still accepts."""
-        if self._under_way:
-            await asyncio.wait(self._under_way)
+        await self._tasks.wait()
 
     async def _renew_in_turn(self, session: ProviderSession) -> None:
         async with self._turns.setdefault(session.subject, asyncio.Lock()):

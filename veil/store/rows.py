@@ -6,6 +6,7 @@ from enum import StrEnum
 from functools import cached_property
 from typing import Any, TypeVar
 
+from veil.bounded_dict import BoundedDict
 from veil.types import Address, Digest, Epoch, Generation, NamespaceId, ObjectId, PeerId, Shard, Term
 from veil.wire.nodes import NodeInfo
 
@@ -124,14 +125,12 @@ class NodeRows(tuple[NodeRow, ...]):
         return {row.peer: row for row in self if row.is_member}
 
     @cached_property
-    def _derived(self) -> dict[Hashable, Any]:
-        return {}
+    def _derived(self) -> BoundedDict[Hashable, Any]:
+        return BoundedDict(DERIVED_MAX)
 
     def derived(self, key: Hashable, make: Callable[[], T]) -> T:
         """Returns what ``make`` returns, and remembers it. ``key`` has all that it depends on besides these rows."""
         if key not in self._derived:
-            if len(self._derived) >= DERIVED_MAX:
-                del self._derived[next(iter(self._derived))]
             self._derived[key] = make()
         found: T = self._derived[key]
         return found

@@ -8,6 +8,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
+from veil.bounded_dict import BoundedDict
 from veil.types import Clock, Figures, ReplicaKey
 
 EXPIRED_MAX = 1000
@@ -31,7 +32,7 @@ class PromisedCapacity(ABC):
         self._clock = clock
         self._closed = closed
         self._promises: dict[ReplicaKey, _Promise] = {}
-        self._expired: dict[ReplicaKey, _Promise] = {}
+        self._expired = BoundedDict[ReplicaKey, _Promise](EXPIRED_MAX)
         self.off_duty = False
         """True while the node is closed because its operator's hours are over."""
         self._instances_max = instances_max
@@ -104,5 +105,3 @@ class PromisedCapacity(ABC):
         for key, promise in list(self._promises.items()):
             if promise.expires_s is not None and promise.expires_s <= now_s:
                 self._expired[key] = self._promises.pop(key)
-        while len(self._expired) > EXPIRED_MAX:
-            del self._expired[next(iter(self._expired))]

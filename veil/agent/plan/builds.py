@@ -15,6 +15,7 @@ from pathlib import Path
 
 from veil.agent.plan.references import in_place
 from veil.agent.volumes.directories import volumes_of
+from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import VeilError
 from veil.manifest.references import Objects
 from veil.manifest.validation.rules import LOGIN_FILE
@@ -75,9 +76,7 @@ class Builds:
         if not tasks:
             return {}
         done, late = await asyncio.wait(tasks.values(), timeout=ASK_TIMEOUT_S)
-        for task in late:
-            task.cancel()
-        await asyncio.gather(*late, return_exceptions=True)
+        await cancel_and_wait(*late)
         return {image: task.result() for image, task in tasks.items() if task in done and task.result()}
 
     async def _ask(self, reference: ImageReference, logins: Logins, *, confidential: bool, own: bool) -> str:

@@ -9,6 +9,7 @@ import logging
 from veil.agent.executor import RestartTable
 from veil.agent.plan.lifecycle import Hook, HookAction, SleepAction
 from veil.agent.probing.probe_calls import ProbeCaller
+from veil.concurrency.retries import retrying
 from veil.errors import NotFound, RuntimeUnavailable, VeilError
 from veil.runtime.ports import Container, ContainerState, Runtime
 from veil.store.journal import RestartRow
@@ -37,37 +38,31 @@ class AfterStart:
 
     async def run(self, key: ReplicaKey, name: str, container: Container, action: HookAction) -> bool | None:
         """Runs the hook. True if it succeeded; None when the container has ended by itself, which is no failure of the hook."""
-        succeeded = await self._done(container.id, action)
-        if not await self._runs_still(container):
+        succeeded = await self._run_hook(container.id, action)
+        if not await self._still_runs(container):
             return None
         if succeeded:
             self._runs.put(key.text, _row(name), RestartRow(last_s=container.started_s))
         return succeeded
 
-    async def _done(self, id: str, action: HookAction) -> bool:
-        while True:
-            try:
-                if not isinstance(action, SleepAction):
-                    return await self._caller.ask(id, action, MOST_S)
-                await asyncio.sleep(action.seconds)
-            except RuntimeUnavailable:
-                await asyncio.sleep(AGAIN_S)
-            except VeilError as error:
-                log.warning("%s: its postStart failed: %s", id, error.message)
-                return False
-            else:
-                return True
+    async def _run_hook(self, id: str, action: HookAction) -> bool:
+        if isinstance(action, SleepAction):
+            await asyncio.sleep(action.seconds)
+            return True
+        try:
+            return await retrying(RuntimeUnavailable, first_s=AGAIN_S, most_s=AGAIN_S)(self._caller.ask, id, action, MOST_S)
+        except VeilError as error:
+            log.warning("%s: its postStart failed: %s", id, error.message)
+            return False
 
-    async def _runs_still(self, container: Container) -> bool:
-        while True:
-            try:
-                now = await self._runtime.state(container.id)
-            except NotFound:
-                return False
-            except RuntimeUnavailable:
-                await asyncio.sleep(AGAIN_S)
-            else:
-                return now.state is ContainerState.RUNNING and now.started_s == container.started_s
+    async def _still_runs(self, container: Container) -> bool:
+        try:
+            now: Container = await retrying(RuntimeUnavailable, first_s=AGAIN_S, most_s=AGAIN_S)(
+                self._runtime.state, container.id
+            )
+        except NotFound:
+            return False
+        return now.state is ContainerState.RUNNING and now.started_s == container.started_s
 
 
 def _row(name: str) -> str:

@@ -9,6 +9,7 @@ from aiohttp.typedefs import Handler, Middleware
 
 from veil.api.routes.replies import TARGET
 from veil.client.answers import warning_header
+from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import DeadlineExceeded, VeilError
 from veil.kube_rules.duration import parse_go_duration
 
@@ -61,9 +62,7 @@ class LateWrites:
         )
 
     async def close(self, app: web.Application) -> None:
-        for write in self._running:
-            write.cancel()
-        await asyncio.gather(*self._running, return_exceptions=True)
+        await cancel_and_wait(*self._running)
 
 
 def _log_failure(write: asyncio.Future[web.StreamResponse]) -> None:

@@ -17,6 +17,7 @@ from veil.api.ports import ExecSource
 from veil.api.status import status_of
 from veil.api.streams.channels import ERROR, RESIZE, STDIN, StreamChannels, open_channels
 from veil.api.targets import is_true
+from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import Forbidden, InvalidInput, VeilError
 from veil.runtime.ports import ExecSession
 from veil.types import Obj
@@ -76,9 +77,7 @@ async def _speak(channels: StreamChannels, session: ExecSession, *, wants_input:
         elif hearing.done():
             hearing.result()
     finally:
-        for task in work:
-            task.cancel()
-        await asyncio.gather(*work, return_exceptions=True)
+        await cancel_and_wait(*work)
 
 
 async def _hear(channels: StreamChannels, session: ExecSession) -> None:

@@ -18,6 +18,7 @@ from aiohttp import WSMsgType, web
 from veil.api.status import Rejected
 from veil.api.streams import spdy, spdy_upgrade
 from veil.api.streams.websockets import PatientSocket
+from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import InvalidInput, VeilError
 from veil.runtime.ports import ExecSession
 
@@ -111,8 +112,7 @@ class _Carried:
                 await self._send(piece[1])
         finally:
             self._end()
-            taking.cancel()
-            await asyncio.gather(taking, return_exceptions=True)
+            await cancel_and_wait(taking)
             await session.close()
 
     def _end(self) -> None:
@@ -155,9 +155,7 @@ class _Channels:
         carried.cancel()
 
     async def close(self) -> None:
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await cancel_and_wait(*self._tasks)
 
     async def _carry(self, index: int) -> None:
         try:
@@ -223,9 +221,7 @@ class _Streams:
 
     async def close(self) -> None:
         tasks = list(self._tasks.values())
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await cancel_and_wait(*tasks)
 
     async def _heard(self, frame: spdy.SpdyFrame) -> None:
         if frame.kind == spdy.PING:

@@ -13,6 +13,7 @@ from aiohttp import web
 
 from veil.api.ports import LogSource
 from veil.api.targets import is_true
+from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import InvalidInput, VeilError
 from veil.types import Clock, LogOptions, Obj
 
@@ -84,9 +85,7 @@ async def respond(
         await response.write(f"\nerror: {error.message}\n".encode())
         return response
     finally:
-        for task in (end, piece):
-            task.cancel()
-        await asyncio.gather(end, piece, return_exceptions=True)
+        await cancel_and_wait(end, piece)
         await pieces.aclose()  # type: ignore[attr-defined]
 
 

@@ -5,6 +5,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from contextlib import asynccontextmanager, suppress
 
 from veil.ceremony.joint.limits import POLL_FRACTION, POLL_MAX_S, POLL_MIN_S
+from veil.concurrency.task_set import cancel_and_wait
 
 
 class Polls:
@@ -53,6 +54,4 @@ async def polling(asks: Iterable[Callable[[], Awaitable[None]]]) -> AsyncIterato
         yield polls
         polls.check()
     finally:
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await cancel_and_wait(*tasks)

@@ -12,6 +12,7 @@ from tenacity import AsyncRetrying, retry_if_exception_type, stop_after_attempt,
 from veil.ceremony.post.local_socket import SOCKET, PostFrame, receive_frame, send_frame
 from veil.ceremony.post.shelf import PostShelf
 from veil.ceremony.post.window import PieceWindow
+from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import ConfigInvalid, LimitExceeded, MeshUnavailable, NodeUnavailable, Unavailable, WireInvalid
 from veil.identity import peer_id_text
 from veil.types import PeerId
@@ -93,9 +94,7 @@ class NodePost:
                     asked.append(asyncio.create_task(self._later_piece(dealer, question, first)))
                 pieces.append(await asked.popleft())
         finally:
-            for task in asked:
-                task.cancel()
-            await asyncio.gather(*asked, return_exceptions=True)
+            await cancel_and_wait(*asked)
         return b"".join(pieces)
 
     async def _later_piece(self, dealer: PeerId, question: PostQuestion, first: PostPiece) -> bytes:

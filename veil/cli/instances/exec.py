@@ -15,6 +15,7 @@ from veil.cli.completion_words import instances
 from veil.cli.connection import NodeConnection, namespace_option
 from veil.cli.examples import examples
 from veil.cli.instances.pick_instance import running_instance
+from veil.concurrency.task_set import cancel_and_wait
 
 if TYPE_CHECKING:
     from veil.client.execs import Channels
@@ -74,8 +75,7 @@ async def _speak(
                     into.write(data)
                     into.flush()
             finally:
-                sending.cancel()
-                await asyncio.gather(sending, return_exceptions=True)
+                await cancel_and_wait(sending)
         return channels.exit_code or 0
 
 

@@ -10,12 +10,13 @@ has (:mod:`veil.fhe.evaluation.key_file`).
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
-from typing import Any, TypeVar, get_args
+from typing import get_args
 
 from tenacity import AsyncRetrying, retry_if_exception_type, stop_after_attempt, wait_random_exponential
 
+from veil.concurrency.task_set import TaskSet
 from veil.errors import CiphertextInvalid, ClassUnreachable, DeadlineExceeded, FheUnavailable
 from veil.fhe.encryption import vectors
 from veil.fhe.encryption.publickey import PublicKey
@@ -27,7 +28,6 @@ from veil.types import Epoch
 
 log = logging.getLogger(__name__)
 
-T = TypeVar("T")
 
 START_ATTEMPTS = 3
 """A child that dies before its known answer is started this many times in all."""
@@ -89,7 +89,7 @@ class ChildEvaluator:
         self._child: EvalChild | None = None
         self._closed = False
         self._turn = asyncio.Lock()
-        self._waiting: set[asyncio.Task[Any]] = set()
+        self._waiting = TaskSet(on_error=lambda _: None)  # a caller gets the error, unless it is gone
         self._rest: asyncio.TimerHandle | None = None
         """Is set from when the child is needed until it is told to rest."""
 
@@ -124,16 +124,14 @@ class ChildEvaluator:
         if self._closed or self.child_pid is None:
             return
         if self._rest is None:
-            self._begin(self._change_keys())
+            self._waiting.start(self._change_keys())
         self._stay_awake()
 
     async def close(self) -> None:
         self._closed = True
         if self._rest is not None:
             self._rest.cancel()
-        for task in self._waiting:
-            task.cancel()
-        await asyncio.gather(*self._waiting, return_exceptions=True)
+        await self._waiting.close()
         child, self._child = self._child, None
         if child is not None:
             await child.kill()
@@ -151,7 +149,7 @@ class ChildEvaluator:
         if len(self._waiting) >= EVALUATIONS_WAITING_MAX:
             raise FheUnavailable(f"{EVALUATIONS_WAITING_MAX} evaluations are waiting", hint="try again in a few seconds")
         self._stay_awake()
-        return await asyncio.shield(self._begin(self._in_turn(circuit, demand, telemetry, for_audit=for_audit)))
+        return await asyncio.shield(self._waiting.start(self._in_turn(circuit, demand, telemetry, for_audit=for_audit)))
 
     def _stay_awake(self) -> None:
         """Has the child rest REST_AFTER_S from now, and no earlier."""
@@ -161,7 +159,7 @@ class ChildEvaluator:
 
     def _let_rest(self) -> None:
         self._rest = None
-        self._begin(self._change_keys())
+        self._waiting.start(self._change_keys())
 
     async def _change_keys(self) -> None:
         """Has the child wake or rest, whichever is wanted when the turn comes. A dead child is left dead."""
@@ -172,17 +170,6 @@ class ChildEvaluator:
                 await self._child.change_keys("rest" if self._rest is None else "wake", self._evaluate_deadline_s)
             except (FheUnavailable, DeadlineExceeded) as error:
                 log.warning("%s; the next evaluation gets a new evaluator", error)
-
-    def _begin(self, work: Coroutine[Any, Any, T]) -> "asyncio.Task[T]":
-        task = asyncio.create_task(work, name="evaluate")
-        self._waiting.add(task)
-        task.add_done_callback(self._done)
-        return task
-
-    def _done(self, task: "asyncio.Task[Any]") -> None:
-        self._waiting.discard(task)
-        if not task.cancelled():
-            task.exception()  # marks it as seen: its caller may be gone
 
     async def _in_turn(self, circuit: str, demand: bytes, telemetry: Sequence[bytes | None], *, for_audit: bool) -> Evaluation:
         async with self._turn:

@@ -11,6 +11,7 @@ from functools import partial
 from pathlib import Path
 from typing import BinaryIO
 
+from veil.concurrency.retries import retrying
 from veil.errors import ChainUnavailable
 from veil.members_chain.programs.install import program
 from veil.members_chain.programs.user import ProgramsUser
@@ -84,8 +85,6 @@ async def _read(name: str, process: asyncio.subprocess.Process) -> None:
 
 async def until_it_answers(ask: Callable[[], Awaitable[object]]) -> None:
     """Has no deadline, because a program may replay blocks for long. :func:`running` notices if it ends."""
-    while True:
-        with suppress(ChainUnavailable):
+    async for attempt in retrying(ChainUnavailable, first_s=START_POLL_S, most_s=START_POLL_S):
+        with attempt:
             await ask()
-            return
-        await asyncio.sleep(START_POLL_S)

@@ -18,6 +18,7 @@ from veil.agent.status import runtime_unavailable
 from veil.agent.volumes.data_directories import KeptData
 from veil.agent.volumes.directories import VolumeKind
 from veil.concurrency.loops import kept_up
+from veil.concurrency.task_set import cancel_and_wait
 from veil.concurrency.work_queue import RetryPauses, WorkQueue
 from veil.errors import NotFound, RuntimeUnavailable
 from veil.pods.instances.claims import prune_claims
@@ -107,9 +108,7 @@ class PodAgent:
 
     async def close(self) -> None:
         """Stops the agent's tasks. Pods go on."""
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await cancel_and_wait(*self._tasks)
         await self._queue.close()
 
     def set_desired(

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import ContainerFailed, VeilError
 from veil.runtime.containerd.sessions import SESSION_MAX_S
 from veil.runtime.containerd.tasks import TaskFiles, Tasks
@@ -163,5 +164,4 @@ class AttachedSession:
 
     async def close(self) -> None:
         """Leaves the program running."""
-        self._ending.cancel()
-        await asyncio.gather(self._ending, return_exceptions=True)
+        await cancel_and_wait(self._ending)

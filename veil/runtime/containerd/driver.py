@@ -25,6 +25,8 @@ import psutil
 from tenacity import AsyncRetrying, retry_if_exception_type, stop_after_delay, wait_random
 
 from veil.concurrency.loops import kept_up
+from veil.concurrency.retries import retrying
+from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import AlreadyExists, Conflict, ContainerFailed, ImageUnavailable, NotFound, RuntimeUnavailable, VeilError
 from veil.identity import DiskKey
 from veil.runtime.classes import PLAIN, RUNC_SHIM, RuntimeClass
@@ -174,7 +176,7 @@ class ContainerdRuntime:
         self._users = ImageUsers(self._connection, self._snapshots)
         try:
             async with asyncio.timeout(CONNECT_DEADLINE_S):
-                await self._until_it_answers()
+                await retrying(RuntimeUnavailable, first_s=_RETRY_S, most_s=_RETRY_S)(self.version)
         except TimeoutError:
             await self._connection.close()
             raise unreachable(self._socket) from None
@@ -207,9 +209,7 @@ class ContainerdRuntime:
 
     async def close(self) -> None:
         self._consoles.close()
-        if self._renewing is not None:
-            self._renewing.cancel()
-            await asyncio.gather(self._renewing, return_exceptions=True)
+        await cancel_and_wait(self._renewing)
         if self._views is not None:
             await asyncio.to_thread(self._views.close)
         await asyncio.to_thread(self._launches.close)
@@ -479,15 +479,6 @@ class ContainerdRuntime:
         record, task, mounts = await asyncio.gather(self._get_record(id), self._tasks.get(id), self._snapshots.mounts(id))
         return record, task, mounts if mounts is not None else await self._snapshots.prepare(id, record.labels[CHAIN])
 
-    async def _until_it_answers(self) -> None:
-        while True:
-            try:
-                await self.version()
-            except RuntimeUnavailable:
-                await asyncio.sleep(_RETRY_S)
-            else:
-                return
-
     def _class_of(self, spec: ContainerSpec) -> RuntimeClass:
         found = self._classes.get(spec.runtime_class)
         if found is None:
@@ -536,8 +527,7 @@ class ContainerdRuntime:
             except TimeoutError:
                 continue
             finally:
-                waiting.cancel()
-                await asyncio.gather(waiting, return_exceptions=True)
+                await cancel_and_wait(waiting)
         raise ContainerFailed(f"container {id} cannot be killed", hint="it hangs in the kernel; look at its processes with ps")
 
     async def _remove_task(self, id: str) -> None:

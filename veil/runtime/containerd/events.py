@@ -15,6 +15,7 @@ from typing import Any
 import grpc
 import grpc.aio
 
+from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import Unavailable, VeilError
 from veil.runtime.containerd.connection import ContainerdConnection, translate
 from veil.runtime.containerd.schema import message, unpack
@@ -65,9 +66,8 @@ async def _subscription(connection: ContainerdConnection) -> AsyncIterator[Runti
     except grpc.aio.AioRpcError as error:
         raise translate(error, "events.Subscribe", connection.socket) from error
     finally:
-        marking.cancel()
         call.cancel()
-        await asyncio.gather(marking, return_exceptions=True)
+        await cancel_and_wait(marking)
 
 
 async def _mark(connection: ContainerdConnection, topic: str) -> None:

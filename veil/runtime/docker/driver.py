@@ -7,7 +7,6 @@ files (:mod:`veil.runtime.docker.output`), a stop that is exact to less than a s
 import asyncio
 import contextlib
 import json
-import logging
 import socket
 from collections.abc import AsyncIterator, Sequence
 from pathlib import Path
@@ -15,6 +14,7 @@ from typing import Any
 
 import psutil
 
+from veil.concurrency.retries import retrying
 from veil.errors import Conflict, ContainerFailed, ImageUnavailable, NotFound, RuntimeUnavailable
 from veil.runtime.docker import events as event_stream
 from veil.runtime.docker.connection import DockerConnection
@@ -43,8 +43,6 @@ from veil.runtime.ports import (
 )
 from veil.runtime.signals import stop_signal
 from veil.runtime.sockets import away
-
-log = logging.getLogger(__name__)
 
 CONNECT_DEADLINE_S = 15.0
 KILL_DEADLINE_S = 15.0
@@ -77,7 +75,7 @@ class DockerRuntime:
         self._output = OutputCopies(self._connection, self._directory)
         try:
             async with asyncio.timeout(CONNECT_DEADLINE_S):
-                await self._until_it_answers()
+                await retrying(RuntimeUnavailable, first_s=_POLL_S, most_s=_POLL_S)(self.version)
         except BaseException as error:
             await self._connection.close()
             if isinstance(error, TimeoutError):
@@ -160,14 +158,10 @@ class DockerRuntime:
         async with self._locks[check_id(id)]:
             query = {"force": "1", "v": "1"}
             async with asyncio.timeout(KILL_DEADLINE_S):
-                while True:
-                    try:
-                        await self._connection.call("DELETE", f"/containers/{self._name(id)}", query=query)
-                    except NotFound:
-                        break
-                    except Conflict:
-                        log.debug("container %s is being removed", id)
-                        await asyncio.sleep(_POLL_S)
+                with contextlib.suppress(NotFound):
+                    while True:  # until the daemon does not know it. A conflict says that it is being removed
+                        retry = retrying(Conflict, first_s=_POLL_S, most_s=_POLL_S)
+                        await retry(self._connection.call, "DELETE", f"/containers/{self._name(id)}", query=query)
             await self._output.forget(id)
 
     async def exec(
@@ -224,15 +218,6 @@ class DockerRuntime:
                 f"container {id}: this daemon cannot change the limits of containers (podman 4)",
                 hint="create the container again, or use dockerd",
             ) from error
-
-    async def _until_it_answers(self) -> None:
-        while True:
-            try:
-                await self.version()
-            except RuntimeUnavailable:
-                await asyncio.sleep(_POLL_S)
-            else:
-                return
 
     def _name(self, id: str) -> str:
         return f"{self._namespace}-{check_id(id)}"

@@ -9,12 +9,13 @@ import asyncio
 import contextlib
 import logging
 import os
-import random
 from pathlib import Path
 
 import aiohttp
 
 from veil.concurrency.loops import kept_up
+from veil.concurrency.retries import retrying
+from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import NotFound, RuntimeUnavailable
 from veil.runtime.docker.connection import STDERR, DockerConnection, frames
 from veil.runtime.docker.timestamps import nanoseconds, query_time
@@ -52,29 +53,28 @@ class OutputCopies:
     async def forget(self, id: str) -> None:
         """Ends the copy of a container that is gone, and removes its cursor."""
         if (task := self._copies.pop(id, None)) is not None:
-            task.cancel()
-            await asyncio.gather(task, return_exceptions=True)
+            await cancel_and_wait(task)
         self._cursor(id).unlink(missing_ok=True)
 
     async def close(self) -> None:
-        for task in self._copies.values():
-            task.cancel()
-        await asyncio.gather(*self._copies.values(), return_exceptions=True)
+        await cancel_and_wait(*self._copies.values())
         self._copies.clear()
 
     def _cursor(self, id: str) -> Path:
         return self._directory / id
 
     async def _copy(self, id: str, name: str, stdout: Path, stderr: Path) -> None:
-        while True:
-            try:
-                await self._copy_once(id, name, stdout, stderr)
-                return
-            except NotFound:
-                return
-            except (RuntimeUnavailable, asyncio.IncompleteReadError, aiohttp.ClientError, OSError) as error:
-                log.info("copying the output of %s is interrupted: %s", id, error)
-            await asyncio.sleep(RETRY_S * random.uniform(0.5, 1.0))  # noqa: S311 - jitter
+        retry = retrying(
+            RuntimeUnavailable,
+            asyncio.IncompleteReadError,
+            aiohttp.ClientError,
+            OSError,
+            first_s=RETRY_S,
+            most_s=RETRY_S,
+            on_retry=lambda error: log.info("copying the output of %s is interrupted: %s", id, error),
+        )
+        with contextlib.suppress(NotFound):
+            await retry(self._copy_once, id, name, stdout, stderr)
 
     async def _copy_once(self, id: str, name: str, stdout: Path, stderr: Path) -> None:
         with contextlib.ExitStack() as files:

@@ -12,6 +12,7 @@ import time
 from collections import deque
 from collections.abc import Callable, Coroutine
 
+from veil.concurrency.task_set import TaskSet
 from veil.identity import peer_id_text
 from veil.services.meeting import WAIT_S, WAITS, greeting
 from veil.services.relay import Stream
@@ -34,7 +35,7 @@ class WaitingConnections:
         self._context = context
         self._serve = serve
         self._keepers: dict[Meeting, asyncio.Task[None]] = {}
-        self._used: set[asyncio.Task[None]] = set()
+        self._connections = TaskSet()
 
     def sync(self, meetings: tuple[Meeting, ...]) -> None:
         """Keeps connections waiting at exactly these places. Level-triggered."""
@@ -98,6 +99,4 @@ class WaitingConnections:
         return True
 
     def _begin(self, stream: Stream) -> None:
-        task = asyncio.create_task(self._serve(stream))
-        self._used.add(task)
-        task.add_done_callback(self._used.discard)
+        self._connections.start(self._serve(stream))

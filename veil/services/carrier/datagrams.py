@@ -13,10 +13,11 @@ import logging
 import math
 import socket
 from collections import Counter
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol, cast
 
+from veil.concurrency.task_set import TaskSet
 from veil.errors import VeilError
 from veil.services.carrier.connections import Connections
 from veil.services.carrier.lookups import AddressGoal, Goal, Lookups, ReplicaPort, Target
@@ -200,7 +201,7 @@ class Datagrams(asyncio.DatagramProtocol):
         self._count = Counter[str]() if count is None else count
         self._next = 0
         self._is_unsaid = False
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = TaskSet()
 
     @property
     def is_idle(self) -> bool:
@@ -273,7 +274,7 @@ class Datagrams(asyncio.DatagramProtocol):
         self._flows[client] = flow
         self._count[client[0]] += 1
         if goal is not None:
-            self._do(self._lead(flow, goal))
+            self._tasks.start(self._lead(flow, goal))
         return flow
 
     def _forget(self, flow: _Flow) -> None:
@@ -331,7 +332,7 @@ class Datagrams(asyncio.DatagramProtocol):
         shared = await self._outgoing.open_at(lookups, target, goal.source, "UDP")
         lane.send = lambda flow, data: write(shared, flow, data)
         lane.end = lambda: shared.writer.write(_END)
-        self._do(self._hear(lane, shared, heard))
+        self._tasks.start(self._hear(lane, shared, heard))
         return lane
 
     async def _hear(self, lane: _Lane, shared: Stream, heard: Heard) -> None:
@@ -345,8 +346,3 @@ class Datagrams(asyncio.DatagramProtocol):
                 self._forget(flow)
             return
         self._connections.keep(lane.target.peer, shared)
-
-    def _do(self, work: Coroutine[None, None, None]) -> None:
-        task = asyncio.get_running_loop().create_task(work)
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)

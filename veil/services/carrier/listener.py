@@ -9,6 +9,7 @@ import socket
 import ssl
 import time
 
+from veil.concurrency.task_set import TaskSet
 from veil.mesh.admission import Admission, Rate
 from veil.services.carrier.incoming import Incoming
 from veil.services.meeting import Meetings
@@ -43,7 +44,7 @@ class PeerListener:
         self._incoming = incoming
         self._meetings = meetings
         self._admission = Admission(time.monotonic, address=ADDRESS, total=TOTAL, peer=PEER)
-        self._tasks = set[asyncio.Task[None]]()
+        self._tasks = TaskSet()
         listener.listen(socket.SOMAXCONN)
         listener.setblocking(False)
         self._running = asyncio.create_task(self._run())
@@ -69,9 +70,7 @@ class PeerListener:
                 continue
             await asyncio.sleep(0)  # a flood gets no more turns than other tasks
             if self._admission.admit(address[0]):
-                task = asyncio.create_task(self._serve(connection, address[0]))
-                self._tasks.add(task)
-                task.add_done_callback(self._tasks.discard)
+                self._tasks.start(self._serve(connection, address[0]))
             else:
                 connection.close()
                 self._say_refused(address[0])

@@ -19,6 +19,7 @@ import dns.message
 import dns.rcode
 from dns.message import Message
 
+from veil.concurrency.task_set import TaskSet
 from veil.services.carrier.names import Names, failed
 from veil.services.carrier.takeover import take_over
 from veil.services.carrier.upstream import ask_resolver
@@ -85,7 +86,7 @@ class NameResolver:
         self._names = names
         self._resolvers = resolvers
         self._open: Counter[str] = Counter()
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = TaskSet()
 
     @contextlib.asynccontextmanager
     async def listening(self, address: str, port: int) -> AsyncIterator[None]:
@@ -110,9 +111,7 @@ class NameResolver:
     def begin(self, data: bytes, client: tuple[str, int], transport: asyncio.DatagramTransport) -> None:
         """Answer a datagram. One too many is dropped, as the network may drop any."""
         if self._open[client[0]] < OPEN_MAX:
-            task = asyncio.get_running_loop().create_task(self._datagram(data, client, transport))
-            self._tasks.add(task)
-            task.add_done_callback(self._tasks.discard)
+            self._tasks.start(self._datagram(data, client, transport))
 
     async def _datagram(self, data: bytes, client: tuple[str, int], transport: asyncio.DatagramTransport) -> None:
         answer = await self._answer(data, client[0])

@@ -17,6 +17,7 @@ import msgspec
 
 from veil.client.blocking import tls_context
 from veil.client.kinds import PODS
+from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import VeilError
 from veil.types import Obj
 from veil.virtual_node.cluster import OwnKubernetes
@@ -139,9 +140,7 @@ class KubeletServer:
             try:
                 await asyncio.wait(directions, return_when=asyncio.FIRST_COMPLETED)
             finally:
-                for direction in directions:
-                    direction.cancel()
-                await asyncio.gather(*directions, return_exceptions=True)
+                await cancel_and_wait(*directions)
 
 
 async def _read_request(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> _Request | None:

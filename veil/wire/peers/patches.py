@@ -11,6 +11,7 @@ from typing import Annotated
 
 from msgspec import Meta
 
+from veil.bounded_dict import BoundedDict
 from veil.errors import WireInvalid
 from veil.types import Digest
 from veil.wire.codec import MESSAGE_MAX_BYTES, Message, sha256
@@ -61,7 +62,7 @@ class RecentContents:
     def __init__(self) -> None:
         self._digest = sha256(b"")
         self._pieces: Sequence[bytes] = ()
-        self._layouts: dict[bytes, tuple[array[int], array[int]]] = {}
+        self._layouts: BoundedDict[bytes, tuple[array[int], array[int]]] = BoundedDict(KEPT_MAX)
         """The hashes of each content's pieces and where they start, by the content's digest; the oldest comes first."""
         self._patches: dict[bytes, Patch] = {}
 
@@ -72,8 +73,6 @@ class RecentContents:
         self._digest, self._pieces, self._patches = digest, pieces, {}
         self._layouts.pop(digest, None)
         self._layouts[digest] = array("q", map(hash, pieces)), array("I", accumulate(map(len, pieces[:-1]), initial=0))
-        if len(self._layouts) > KEPT_MAX:
-            del self._layouts[next(iter(self._layouts))]
 
     def patch(self, known: bytes) -> Patch:
         """Returns the patch for a receiver whose content has the digest ``known``. It holds everything if that is not recent."""
