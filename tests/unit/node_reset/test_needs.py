@@ -2,13 +2,18 @@
 
 from pathlib import Path
 
+from tests.unit.access.questions import example_with
 from tests.unit.node.world import World
 from tests.unit.node_reset.commands import make_node
 from veil.identity import Identity
+from veil.mesh.blobs import BlobStore
 from veil.node_reset.needs import cluster_needs
 from veil.store.projection import Projection
+from veil.store.rows import EpochRow
 from veil.types import Address
 from veil.wire.claims import home_name
+from veil.wire.codec import encode
+from veil.wire.nodes import KeyEpoch
 from veil.wire.objects import object_id
 
 
@@ -29,3 +34,16 @@ async def test_it_names_namespaces_without_another_home_and_guests_with_claims(t
     world.register(world.other, status="Gone")
     world.projection.close()
     assert "namespace paired" in "".join(await cluster_needs(tmp_path))
+
+
+async def test_it_names_a_key_share_only_on_its_holder(tmp_path: Path) -> None:
+    world = World(Identity.load(make_node(tmp_path) / "peer.key"))
+    world.projection = Projection(tmp_path / "store.db", world.chain.cluster)
+    world.register(world.identity)
+    for number, holder in enumerate((world.other, world.identity), 1):
+        epoch = example_with(KeyEpoch, epoch=number, committee=(holder.peer_id,), threshold=1)
+        row = EpochRow(epoch=number, digest=BlobStore(tmp_path / "blobs").put(encode(epoch)), active=True)
+        world.write(lambda writer, row=row: writer.put_epoch(row))
+    world.projection.close()
+    (need,) = await cluster_needs(tmp_path)
+    assert "1 of 1 shares of key epoch 2" in need
