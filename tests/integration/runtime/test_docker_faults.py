@@ -9,6 +9,7 @@ import pytest
 from tests.integration.runtime.image_registry import LOGIN, Registry, auths
 from tests.integration.runtime.private_dockerd import PrivateDockerd
 from tests.integration.runtime.waiting import PATIENCE_S
+from tests.unit.node_reset.commands import make_node, reset
 from tests.waiting import until
 from veil.errors import ImageUnavailable
 from veil.runtime.docker import DockerRuntime
@@ -134,3 +135,22 @@ async def test_a_tag_that_stands_for_another_build(connect_docker: Callable[[], 
     with pytest.raises(ImageUnavailable, match="imagePullPolicy is Never"):
         await runtime.pull(name, None, PullPolicy.NEVER)
     await runtime.close()
+
+
+async def test_a_reset_removes_only_its_nodes_containers(dockerd: PrivateDockerd, archive: Path, tmp_path: Path) -> None:
+    runtimes = []
+    for name in ("clinic", "lab"):
+        directory = make_node(tmp_path / name, VEIL_NODE_NAME=name, VEIL_RUNTIME="", VEIL_DOCKER_SOCKET=str(dockerd.socket))
+        (directory / "journal.db").touch()
+        runtimes.append(runtime := DockerRuntime(dockerd.socket, directory / "docker", namespace=f"veil-{name}"))
+        await runtime.start_driver()
+        await runtime.import_image(BUSYBOX_IMAGE, archive)
+        log = directory / "web.log"
+        await runtime.create(ContainerSpec(id="web", image=BUSYBOX_IMAGE, command=("sleep", "1000"), stdout=log, stderr=log))
+        await runtime.start("web")
+    result = await asyncio.to_thread(reset, tmp_path / "clinic", "--yes")
+    states = [[container.state for container in await runtime.list()] for runtime in runtimes]
+    for runtime in runtimes:
+        await runtime.delete("web")
+        await runtime.close()
+    assert (result.exit_code, states) == (0, [[], [ContainerState.RUNNING]]), result.output

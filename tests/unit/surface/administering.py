@@ -18,6 +18,7 @@ from msgspec import inspect
 from tests.doubles.chain.ledger import Ledger
 from tests.doubles.chain.registry import FAKE_PARTS, FAKE_REGISTRY, FakeChain
 from tests.doubles.image_archives import layer_with, write_archive
+from tests.unit.node_reset.commands import make_node
 from tests.unit.surface.entries import Entries
 from tests.unit.surface.outputs import fields, merged, printed
 from tests.unit.wire.examples import example
@@ -254,6 +255,7 @@ def _datasets(place: _Place) -> None:
     for what in (approved, SOMEBODY):
         place.told("dataset", "withdraw", "heart", what)
     place.told("dataset", "record")
+    place.told("node", "reset", "--yes", "--dir", str(make_node(place.home / "old", VEIL_GRACE_MAX_S="long")), directory=False)
 
 
 def _images(place: _Place) -> None:

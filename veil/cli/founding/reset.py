@@ -15,7 +15,7 @@ from veil.cli.registry.administration import output_option
 from veil.errors import ConfigInvalid
 
 EXAMPLES = {
-    "take the node off this machine": "veil node reset",
+    "take the node off this machine": "veil node reset --dir /var/lib/veil",
     "also delete all its files": "veil node reset --delete-keys --delete-claims",
 }
 
