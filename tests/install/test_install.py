@@ -3,22 +3,17 @@
 Prints what each step took. Seconds depend on the machine, so their causes are held: the size, and what has to be compiled.
 """
 
-import os
-import shutil
 import subprocess
 import sys
 import tempfile
-import time
 from pathlib import Path
 
 import pytest
 
-ROOT = Path(__file__).parents[2]
-PYTHONS = ("3.11", "3.12", "3.13")
+from tests.install.environments import CONSTRAINTS, PYTHONS, ROOT, Environment, interpreter, untested
+
 NODE_MB, MEMBER_MB = 420, 520
 """At most, without and with what evaluates."""
-COMPILED = {"fastecdsa"}
-"""The one dependency for which the manual asks for a compiler."""
 
 NEED_THE_EVALUATOR = (
     "ceremony/joint",
@@ -49,48 +44,6 @@ asyncio.run(main())
 pytestmark = pytest.mark.timeout(1800)
 
 
-def interpreter(version: str) -> str:
-    """On the PATH, or one of pyenv's."""
-    of_pyenv = sorted(Path(os.environ.get("PYENV_ROOT", "~/.pyenv")).expanduser().glob(f"versions/{version}.*/bin/python"))
-    found = [str(of_pyenv[-1])] if of_pyenv else [found for found in (shutil.which(f"python{version}"),) if found]
-    if not found:
-        pytest.skip(f"no Python {version} here")
-    return found[0]
-
-
-class Environment:
-    """A fresh one, made as docs/how-to/run-a-node.md says."""
-
-    def __init__(self, python: str, directory: Path) -> None:
-        self.directory = directory
-        self.bin = directory / "bin"
-        subprocess.run([python, "-m", "venv", "--upgrade-deps", directory], check=True)
-
-    def run(self, program: str, *arguments: str | Path, cwd: Path | None = None, code: int = 0) -> str:
-        """With nothing of this checkout's environment. Gives back what was printed."""
-        clean = {name: value for name, value in os.environ.items() if not name.startswith(("VEIL_", "PYTHON", "VIRTUAL_ENV"))}
-        done = subprocess.run(
-            [self.bin / program, *arguments], cwd=cwd or self.directory, env=clean, capture_output=True, text=True, check=False
-        )
-        assert done.returncode == code, done.stdout + done.stderr
-        return done.stdout + done.stderr
-
-    def timed(self, what: str, most_mb: int, program: str, *arguments: str | Path) -> None:
-        began_s = time.monotonic()
-        self.run(program, *arguments)
-        took_s = time.monotonic() - began_s
-        files = [path.lstat() for path in self.directory.rglob("*")]
-        size_mb = sum(file.st_blocks * 512 for file in files) >> 20
-        print(f"\n{self.directory.name}: {what} in {took_s:.0f} s, {size_mb} MB", flush=True)
-        assert size_mb <= most_mb
-        assert self.compiled() <= COMPILED
-
-    def compiled(self) -> set[str]:
-        """The packages that pip built here: a published wheel is tagged `manylinux`, never `linux`."""
-        wheels = self.directory.glob("lib/*/site-packages/*.dist-info/WHEEL")
-        return {wheel.parent.name.partition("-")[0] for wheel in wheels if "-linux_" in wheel.read_text()}
-
-
 @pytest.fixture(scope="session")
 def wheel(tmp_path_factory: pytest.TempPathFactory) -> Path:
     directory = tmp_path_factory.mktemp("wheel")
@@ -102,7 +55,8 @@ def wheel(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.mark.parametrize("version", PYTHONS)
 def test_a_node_and_then_a_member_of_a_committee(version: str, wheel: Path, tmp_path: Path) -> None:
     environment = Environment(interpreter(version), tmp_path / f"python{version}")
-    environment.timed("a node", NODE_MB, "pip", "install", "--no-cache-dir", wheel)
+    environment.timed("a node", NODE_MB, "pip", "install", "--no-cache-dir", "--constraint", CONSTRAINTS, wheel)
+    assert untested(environment.directory) == {"veil"}
     environment.run("veil", "apply", "--dry-run=client", "-f", "manifests/hello.yaml")
     environment.timed("a member, with the evaluator,", MEMBER_MB, "veil", "evaluator", "install")
     assert environment.run("python", "-c", DEAL_AND_EVALUATE).strip().endswith("evaluates, and Concrete checks it")

@@ -6,14 +6,16 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from email import message_from_bytes
+from importlib.metadata import packages_distributions
 from pathlib import Path
 from zipfile import ZipFile
 
+import grimp
 import pytest
 from hatchling.builders.wheel import WheelBuilder
 
 from veil import __version__
-from veil.cli.main import run
+from veil.cli.main import SECTIONS, run
 from veil.cli.nodes.concrete_wheel import fetching
 from veil.errors import ConfigInvalid
 from veil.fhe.evaluation import installed
@@ -67,6 +69,27 @@ def test_its_manifests_and_plans_are_found_from_anywhere(wheel: ZipFile, tmp_pat
     done = subprocess.run([sys.executable, "-c", code], cwd=tmp_path, env=environment, capture_output=True, text=True, check=True)
     lines = done.stdout.splitlines()
     assert (lines[0], lines[-1]) == ("site 3 3 5", "0")
+
+
+def test_the_constraints_are_the_tested_versions() -> None:
+    """pip refuses hashes beside a git URL, so users need the list without them. pyproject.toml has the command."""
+    pinned = re.findall(r"^(\w.*) \\$", (ROOT / "requirements.txt").read_text(), re.M)
+    assert (ROOT / "constraints.txt").read_text().splitlines() == pinned
+
+
+@pytest.mark.long(in_ci=True)
+def test_the_clients_wheel_has_all_files_and_its_commands_import_no_library_of_a_node(wheel: ZipFile) -> None:
+    builder = WheelBuilder(str(ROOT / "packaging/client"))
+    files = {file.distribution_path for file in builder.recurse_included_files()}
+    assert {name for name in wheel.namelist() if re.match("veil/(?!controllers/)", name)} <= files
+    left_out = set(builder.metadata.hatch.metadata.hook_config["custom"]["left-out"]) - {"eth-hash"}
+    assert not left_out & {requirement.name for requirement in builder.metadata.core.dependencies_complex.values()}
+    missing = {module for module, packages in packages_distributions().items() if left_out & set(packages)}
+    assert {"libp2p", "grpc"} <= missing
+    graph = grimp.build_graph("veil", include_external_packages=True, exclude_type_checking_imports=True, cache_dir=None)
+    for section in ("Run workloads", "See what happens", "Sign in"):
+        for module, _ in SECTIONS[section].values():
+            assert not graph.find_upstream_modules(f"veil.cli.{module}") & missing, module
 
 
 def test_concrete_is_pinned_as_it_is_tested() -> None:

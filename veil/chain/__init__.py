@@ -1,6 +1,8 @@
 """This package talks to the registry: it has the client, reads the events, and runs a development chain."""
 
 import os
+from importlib.util import find_spec
 
 # Left alone, eth_hash takes Keccak from pycryptodome, which is slower and brings a parser of C along: 2.4 MB.
-os.environ.setdefault("ETH_HASH_BACKEND", "pysha3")
+if find_spec("sha3"):
+    os.environ.setdefault("ETH_HASH_BACKEND", "pysha3")

@@ -168,6 +168,11 @@ def run(arguments: Sequence[str]) -> int:
     except VeilError as error:
         print_error(error)
         return error.exit_code
+    except ModuleNotFoundError as error:
+        from veil.cli.missing_parts import explain_missing
+
+        print_error(explain_missing(error))
+        return ConfigInvalid.exit_code
     except (KeyboardInterrupt, click.Abort):
         return INTERRUPTED
     except BrokenPipeError:

@@ -7,9 +7,8 @@ import asyncio
 from collections import deque
 from contextlib import suppress
 
-from eth_hash.backends.pysha3 import keccak256 as keccak
-
 from veil.chain.endpoints.rpc import RpcRefused
+from veil.chain.keccak import keccak
 from veil.errors import ChainUnavailable
 from veil.members_chain.programs.comet import CometClient
 from veil.members_chain.programs.geth import GethClient, from_hex, to_hex

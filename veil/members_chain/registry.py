@@ -6,9 +6,9 @@ from typing import Any, NamedTuple
 
 from eth_abi.abi import decode
 from eth_abi.exceptions import DecodingError
-from eth_hash.backends.pysha3 import keccak256 as keccak
 
 from veil.chain.endpoints.rpc import RpcRefused
+from veil.chain.keccak import keccak
 from veil.chain.organisation_names import name_in
 from veil.members_chain.programs.geth import GethClient, from_hex, to_hex
 from veil.members_chain.rules.membership import ChainMembership

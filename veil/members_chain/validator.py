@@ -7,9 +7,8 @@ at the same moment leave a majority, and the rules for blocks have no part in it
 import logging
 from collections.abc import Collection, Sequence
 
-from eth_hash.backends.pysha3 import keccak256 as keccak
-
 from veil.chain.endpoints.failover import Endpoints
+from veil.chain.keccak import keccak
 from veil.chain.transactions.sender import Sender
 from veil.chain.transactions.signer import Signer
 from veil.errors import VeilError

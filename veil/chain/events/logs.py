@@ -10,13 +10,13 @@ from collections.abc import Callable, Sequence
 from typing import Any, cast
 
 import msgspec
-from eth_hash.backends.pysha3 import keccak256 as keccak
 from eth_typing import ABIEvent
 from eth_utils.abi import event_abi_to_log_topic
 from eth_utils.address import to_checksum_address
 
 from veil.chain import artifacts, ports
 from veil.chain.endpoints.rpc import LogEntry
+from veil.chain.keccak import keccak
 from veil.chain.organisation_names import name_in
 from veil.chain.ports import NODE_STATUSES, ChainEvent, RegistryHead
 from veil.chain.records import DisputeStatus
