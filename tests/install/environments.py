@@ -27,7 +27,7 @@ def interpreter(version: str) -> str:
 
 
 class Environment:
-    """A fresh one, made as docs/how-to/run-a-node.md says."""
+    """A fresh one, made as docs/how-to/install.md says."""
 
     def __init__(self, python: str, directory: Path) -> None:
         self.directory = directory

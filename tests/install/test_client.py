@@ -61,7 +61,7 @@ async def test_it_signs_in_and_applies(version: str, pipx: Path, tmp_path_factor
     command = await asyncio.to_thread(install, pipx, version, home := tmp_path_factory.mktemp("laptop"))
 
     async def veil(words: str, code: int = 0) -> str:
-        ran = await office.run(command, *words.split(), PATH=str(home / "bin"), PYTHONPATH="", VEIL_DIR=str(home / "node"))
+        ran = await office.run(command, *words.split(), PATH=str(home / "bin"), PYTHONPATH="")
         assert ran.code == code, ran
         return ran.out + ran.err
 
@@ -75,5 +75,5 @@ async def test_it_signs_in_and_applies(version: str, pipx: Path, tmp_path_factor
             for name in (name for commands in SECTIONS.values() for name in commands if version == PYTHONS[0]):
                 assert "Usage: " in await veil(f"help {name}")
             for words in FOR_NODES:
-                assert "only Veil's client is installed" in await veil(words, code=1), words
+                assert "only Veil's client is installed" in await veil(f"{words} --dir {home}/node", code=1), words
             assert not (home / "node").exists()

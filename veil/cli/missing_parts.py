@@ -12,6 +12,6 @@ def explain_missing(error: ModuleNotFoundError) -> ConfigInvalid:
     if find_spec("libp2p") is None:
         return ConfigInvalid(
             "this command needs a node's libraries, and only Veil's client is installed",
-            hint="on Linux, install the package or the wheel `veil` in place of `veil-client` (docs/how-to/run-a-node.md)",
+            hint="on Linux, install the package or the wheel `veil` in place of `veil-client` (docs/how-to/install.md)",
         )
     return ConfigInvalid(f"this installation lacks the module {error.name}", hint="install Veil again")
