@@ -27,7 +27,7 @@ def pages() -> dict[str, str]:
     tables = {
         "../concepts/privacy.md": {"What is hidden from whom": _readers()},
         "conditions.md": {"Reasons": reasons_page.index()},
-        "marks.md": {"All marks": _marks()},
+        "marks.md": {"All annotations and labels": _marks()},
         "settings.md": {
             "Settings of a node": _settings(NodeSettings),
             "What others may cost": _settings(MeshLimits),

@@ -15,6 +15,7 @@ PAGES = ["tutorial.md", *(f"how-to/{path.name}" for path in sorted((DOCS / "how-
 """Those with commands."""
 
 _HERE_DOCUMENT = re.compile(r"<<\s*'?(\w+)'?")
+_AFTER_PROMPT = re.compile(r"^\w*\$ ((?:.*\\\n)*.*\n)", re.M)
 _SUBSTITUTION = re.compile(r"\$\(([^()]*)\)")
 
 
@@ -53,6 +54,8 @@ def blocks(page: str) -> list[Block]:
             text = "\n".join(lines[begin : number - 1]) + "\n"
             if language in ("", "sh"):
                 found.append(Block(page, begin, heading, language == "sh", text))
+            elif language == "console":
+                found.append(Block(page, begin, heading, False, "".join(_AFTER_PROMPT.findall(text))))
             fence = None
         elif fence is None and line.startswith("```"):
             fence = number, line.removeprefix("```").strip()

@@ -119,6 +119,7 @@ _SLOW_E2E = (
     "tests/e2e/test_drain.py::test_an_evicted_pod_with_one_try_fails_and_runs_nowhere_else",
     "tests/e2e/placement/test_apart.py",
     "tests/e2e/placement/test_takeovers.py::test_a_job_s_replicas_follow_each_other_in_one_place",
+    "tests/e2e/manual/test_guides.py",
     "tests/e2e/data/steps",
     "tests/e2e/data/test_life_of_a_source.py",
     "tests/e2e/data/test_study.py",

@@ -19,8 +19,7 @@ pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
 
 EXAMPLES = ROOT / "manifests"
 ELSEWHERE = {
-    "web.yaml": "tests/e2e/manual/test_tutorial.py",
-    "spread.yaml": "docs/tutorial.md",
+    "spread.yaml": "docs/how-to/try-a-founded-cluster.md",
     "too-big.yaml": "docs/tutorial.md",
     "visits.yaml": "tests/e2e/test_services.py",
     "study.yaml": "tests/e2e/data/test_study.py",
@@ -74,6 +73,14 @@ def places(cluster: Cluster) -> int:
 def test_the_winner_reads_a_sealed_template(cluster: Cluster) -> None:
     with applied(cluster, "confidential.yaml"):
         await_log(cluster, "confidential", "started with a token of 26 characters")
+
+
+@pytest.mark.own_node
+@pytest.mark.first
+def test_the_web_server_answers_at_its_host_port(cluster: Cluster) -> None:
+    with applied(cluster, "web.yaml"):
+        cluster.veil("wait", "workload/web", "--for=condition=Available", "--timeout", PATIENCE)
+        assert subprocess.check_output(["curl", "-s", "http://127.0.0.1:8080"], text=True).startswith("served by web-")
 
 
 def test_the_clock_prints_the_time(cluster: Cluster, tmp_path: Path) -> None:

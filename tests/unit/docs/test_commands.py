@@ -18,6 +18,8 @@ def wrong(words: list[str], *, whole: bool = True) -> str:
     """What `veil` would say of these words; empty for nothing. ``whole``: it may not lack arguments either."""
     command: click.Command = veil
     context = click.Context(command, info_name="veil")
+    if words[:1] == ["--kubeconfig"]:
+        words = words[2:]
     while isinstance(command, click.Group):
         if not words:
             return "a verb is missing" if whole else ""
@@ -33,8 +35,11 @@ def wrong(words: list[str], *, whole: bool = True) -> str:
         return f"too many words: {left}"
     for parameter in command.params:
         value = values.get(parameter.name)
-        if isinstance(parameter.type, click.Choice) and isinstance(value, str) and value not in parameter.type.choices:
-            return f"{value} is none of {parameter.type.choices}"
+        if isinstance(parameter.type, click.Choice) and isinstance(value, str):
+            try:
+                parameter.type.convert(value, parameter, context)
+            except click.BadParameter as error:
+                return error.format_message()
         if (
             whole
             and parameter.required

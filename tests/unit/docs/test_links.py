@@ -4,18 +4,17 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
-import pytest
-
 from tests.unit.docs.pages import DOCS, PAGES, ROOT
 
-POINTERS = {
+IN_RELEASED_HINTS = {
     "how-to/back-up-a-node.md",
     "how-to/keep-a-secret-reserve.md",
     "how-to/publish-a-port.md",
+    "how-to/pull-from-a-private-registry.md",
     "how-to/run-a-node-as-a-service.md",
     "reference/kustomization.md",
 }
-"""Released programs name these pages in their hints. Each has one link to the page that has its subject."""
+"""Released programs name these pages in their hints."""
 
 
 def prose(page: Path) -> str:
@@ -50,15 +49,9 @@ def test_a_missing_page_and_a_missing_heading_are_found(tmp_path: Path) -> None:
     assert broken(page) == ["page.md#run", "gone.md#"]
 
 
-def test_the_index_has_every_page_but_the_pointers() -> None:
+def test_the_index_has_every_page() -> None:
     listed = {path for index in ("README.md", "reference/kinds/README.md") for path, _ in links(DOCS / index)}
-    assert {str(page.relative_to(DOCS)) for page in DOCS.rglob("*.md") if page not in listed} == {"README.md", *POINTERS}
-
-
-@pytest.mark.parametrize("name", sorted(POINTERS))
-def test_a_pointer_has_one_link_and_no_page_leads_to_it(name: str) -> None:
-    assert len(list(links(DOCS / name))) == 1
-    assert not [page for page in PAGES if DOCS / name in {path for path, _ in links(page)}]
+    assert {str(page.relative_to(DOCS)) for page in DOCS.rglob("*.md") if page not in listed} == {"README.md"}
 
 
 def test_the_source_names_todays_pages() -> None:
@@ -66,4 +59,4 @@ def test_the_source_names_todays_pages() -> None:
     sources += [*ROOT.glob("schemas/*.json"), *ROOT.glob("manifests/**/*.yaml"), *ROOT.glob("packaging/**/*.service")]
     named = {name for path in sources for name in re.findall(r"\bdocs/([a-z/-]+\.md)", path.read_text())}
     assert len(named) >= 10
-    assert not {name for name in named if name in POINTERS or not (DOCS / name).exists()}
+    assert not {name for name in named | IN_RELEASED_HINTS if not (DOCS / name).exists()}

@@ -1,4 +1,4 @@
-"""The manual describes today's product: only the changelog and the page on compatibility name releases.
+"""The manual describes today's product: only the changelog and the pages on upgrades and compatibility name releases.
 
 Today's release counts too. "Before" it means the older ones, and the next release makes it one of them.
 """
@@ -11,6 +11,7 @@ from tests.unit.docs.pages import DOCS, PAGES, ROOT
 from veil import __version__
 
 COMPATIBILITY = DOCS / "reference" / "compatibility.md"
+UPGRADE = DOCS / "how-to" / "upgrade.md"
 FROM_THE_CODE = [*DOCS.glob("reference/kinds/*.md"), DOCS / "reference/reasons.md", DOCS / "reference/client.md"]
 """These say which least version a field or a reason needs."""
 RELEASES = re.findall(r"^\| ([\d.]+) \|", COMPATIBILITY.read_text().split("## Releases")[1].split("\n## ")[0], re.M)
@@ -27,8 +28,16 @@ def test_the_table_of_releases_ends_with_todays() -> None:
     assert (RELEASES[0], RELEASES[-1]) == ("0.1.0", __version__)
 
 
+@pytest.mark.parametrize("release", RELEASES[1:])
+def test_a_release_begins_with_a_summary_and_the_way_to_its_steps(release: str) -> None:
+    summary = (ROOT / "CHANGELOG.md").read_text().split(f"\n## {release} ")[1].split("\n\n")[1]
+    assert summary[0].isalpha()
+    assert "(docs/how-to/upgrade.md" in summary
+    assert f"to {release}" in UPGRADE.read_text().lower()
+
+
 def test_no_other_page_names_a_release() -> None:
-    others = set(PAGES) - {COMPATIBILITY, ROOT / "CHANGELOG.md", *FROM_THE_CODE}
+    others = set(PAGES) - {COMPATIBILITY, UPGRADE, ROOT / "CHANGELOG.md", *FROM_THE_CODE}
     found = {str(page.relative_to(ROOT)): releases for page in others if (releases := named(page.read_text()))}
     assert not found, "move what still holds to docs/reference/compatibility.md"
 
