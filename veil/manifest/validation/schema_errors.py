@@ -1,6 +1,6 @@
 """Validates objects against their schemas with jsonschema.
 
-The library is imported for the first object: a node that only runs other members' work validates none.
+The library is imported for the first object, so that a process that validates none does not hold it.
 """
 
 from collections.abc import Iterator
