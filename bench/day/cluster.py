@@ -273,7 +273,7 @@ class Cluster:
 
     def _tell_holdings(self, holder: Node, asker: Node, asked: asks.AskHoldings) -> None:
         if holder.is_alive:
-            answer = self._timed(holder, holder.core.holdings.told, asker.peer, asked.question.shards)
+            answer = self._timed(holder, holder.core.holdings.answer_roll_call, asker.peer, asked.question.shards)
             self._travel(self._hear_holdings, asker, holder, answer)
 
     def _hear_holdings(self, coordinator: Node, holder: Node, answer: HeldRecords) -> None:

@@ -27,7 +27,7 @@ def shortcuts() -> Iterator[None]:
 
     def slices(draws: CandidateDraws) -> list[tuple[PeerId, ...]]:
         """No replica has data, and no node changes its organisation."""
-        of, given = draws.found.object_id, (draws.term, draws.places, draws.able)
+        of, given = draws.workload.object_id, (draws.term, draws.places, draws.able)
         if of not in cuts or cuts[of][0] != given:
             cuts[of] = given, cut(draws)
         return cuts[of][1]

@@ -71,7 +71,7 @@ class _Node:
         self.capacity.restore(ReplicaKey(_OWN, Generation(1), 0), replace(part_of(HALF, part), disk_bytes=0))
 
     def table(self) -> Table:
-        room = self.rooms.of(_GUEST)
+        room = self.rooms.of_workload(_GUEST)
         return _table(room.free, NEVER if room.closed or room.full else None)
 
 

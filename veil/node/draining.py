@@ -48,7 +48,7 @@ class HeldReplicas(Protocol):
 
     def hindrance(self, key: ReplicaKey) -> str: ...
 
-    def said(self, key: ReplicaKey) -> InstanceStatus | None: ...
+    def status_of(self, key: ReplicaKey) -> InstanceStatus | None: ...
 
 
 class Draining:
@@ -241,7 +241,7 @@ class Draining:
         return self._steering(workload).every_node and (not self._guests.book.is_drained or self._guests.owns(workload))
 
     def _has_ended(self, binding: Binding) -> bool:
-        status = self._placement.said(binding.key)
+        status = self._placement.status_of(binding.key)
         return binding.state == "bound" and status is not None and status.phase in ("Succeeded", "Failed")
 
     def _describe(self, binding: Binding) -> Obj:

@@ -192,7 +192,7 @@ class Duties:
             caught_up=caught_up,
             permit=placement.permit,
             owns=state.viewpoint.owns,
-            node=LocalNode(place_of(peer), partial(opened_size, base.identity), placement.said),
+            node=LocalNode(place_of(peer), partial(opened_size, base.identity), placement.status_of),
             templates=self._templates,
         )
         desired = self._parts.work.updated_objects.apply_to(desired, bindings)

@@ -6,7 +6,7 @@ from veil.node.view import NodeView
 from veil.objects.canonical import make_envelope
 from veil.objects.split import ObjectParts
 from veil.placement.rules.company import strangers_of
-from veil.placement.rules.eligibility import selected
+from veil.placement.rules.eligibility import selected_nodes
 from veil.types import PeerId
 from veil.wire.datasets import dataset_digests
 from veil.wire.objects import Envelope, namespace_id
@@ -37,7 +37,7 @@ class ClusterTerms:
         return needed_permissions(self._view, self._envelope(trial), trial.resources.needs)
 
     def _eligible(self, trial: ObjectParts) -> set[PeerId]:
-        return selected(self._view, self._envelope(trial))
+        return selected_nodes(self._view, self._envelope(trial))
 
     def _envelope(self, trial: ObjectParts) -> Envelope:
         return make_envelope(trial, uid=bytes(16), datasets=dataset_digests(self._view.cluster, trial.datasets))

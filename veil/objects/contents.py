@@ -48,7 +48,7 @@ class Contents:
         """How often :meth:`lend` changed what can be opened."""
 
     async def body(self, envelope: Envelope) -> Body | None:
-        """Returns the public part of the spec; None when there is none. Raises MeshUnavailable while nobody reachable has it."""
+        """Returns the public part of the spec; None when there is none. Raises MeshUnavailable if no reachable node has it."""
         if not envelope.body:
             return None
         digest = Digest(envelope.body)

@@ -2,7 +2,7 @@
 
 Pure: evidence in, a report out. It trusts the chain as this node reads it, this node's own evaluator and nothing else: a
 transcript is what a node kept, so each part of it counts for what its signatures say. A lie is only found by what its author
-signed (or, for a leaf, put on the chain); where a signature does not hold, the liar is the node that gave it away as sound.
+signed (or, for a leaf, put on the chain); where a signature does not hold, the liar is the node that supplied it.
 
 ``lie`` means that two things contradict each other which cannot both be honest; ``missing`` that something needed is not at
 hand; ``skipped`` that this node is not one that can check it.
@@ -31,7 +31,7 @@ from veil.placement.messages import read_commits, read_round
 from veil.placement.ports import EpochParts
 from veil.placement.rules.decision import candidates_in_order, shown_max
 from veil.placement.rules.draws import read_result
-from veil.placement.rules.eligibility import anchored, anchored_demand
+from veil.placement.rules.eligibility import find_demand, find_workload
 from veil.placement.rules.marks import is_marked, open_mark, read_parts
 from veil.placement.rules.ranking import shard_of
 from veil.store.rows import LogRow
@@ -44,7 +44,7 @@ from veil.wire.signed import Signed, open_signed
 
 
 class CheckState(StrEnum):
-    """Says how one check ended; the states stand in the order in which they count."""
+    """Says how one check ended. The states are listed from the most to the least severe."""
 
     LIE = "lie"
     MISSING = "missing"
@@ -56,7 +56,7 @@ class CheckState(StrEnum):
 class Result:
     """Holds the outcome of one check.
 
-    ``liars`` are named where what they signed shows it; a lie without any is one whose author cannot be told.
+    ``liars`` are the nodes whose own signatures prove the lie. It is empty if the author cannot be identified.
     """
 
     check: str
@@ -137,7 +137,7 @@ class _Case:
         return (self.coordinator,) if self.coordinator is not None and self.coordinator in operated else operated
 
     @property
-    def answers_for_leaf(self) -> tuple[PeerId, ...]:
+    def responsible_nodes(self) -> tuple[PeerId, ...]:
         """Returns the nodes that answer for the decision: the leaf's signers if it has any, else its appender."""
         return self.signed_by or self.appended_by
 
@@ -151,9 +151,9 @@ class _Case:
 
     @property
     def kept_by(self) -> tuple[PeerId, ...]:
-        """Returns the node that gave the transcript away as sound."""
-        giver = self.evidence.coordinator_from if self.evidence.coordinator else self.local.peer
-        return (giver,) if giver else ()
+        """Returns the node that supplied the transcript."""
+        source = self.evidence.coordinator_from if self.evidence.coordinator else self.local.peer
+        return (source,) if source else ()
 
 
 _Check = Callable[[_Case], Result | None]
@@ -163,14 +163,14 @@ def audit(local: Local, evidence: Evidence) -> Report:
     """Runs all checks in order. Raises nothing for evidence of whatever kind."""
     case = _Case(local, evidence)
     is_takeover = evidence.takeover is not None and case.transcript is None  # no node's answer may hide a round
-    checks = (*_LEAF_CHECKS, *((_takeover,) if is_takeover else _ROUND_CHECKS))
+    checks = (*_LEAF_CHECKS, *((_check_takeover,) if is_takeover else _ROUND_CHECKS))
     return Report(tuple(result for check in checks if (result := check(case)) is not None))
 
 
 # the leaf and the log
 
 
-def _log(case: _Case) -> Result:
+def _check_log(case: _Case) -> Result:
     row = case.evidence.row
     if case.local.ranking.counts(row):
         return Result(
@@ -180,64 +180,72 @@ def _log(case: _Case) -> Result:
     return Result("log", CheckState.LIE, message, case.appended_by)
 
 
-def _batch(case: _Case) -> Result | None:
+def _check_batch(case: _Case) -> Result | None:
     row, batch = case.evidence.row, case.evidence.batch
     if batch is None:
-        return _missing(case, "leaves", "batch", "no reachable node has the leaves of the append")
-    sound = (batch.shard, batch.sequence, len(batch.leaves)) == (row.shard, row.sequence, row.count)
-    if sound and root_of([Digest(leaf) for leaf in batch.leaves]) == row.root and case.evidence.index < len(batch.leaves):
+        return _missing_result(case, "leaves", "batch", "no reachable node has the leaves of the append")
+    is_same_append = (batch.shard, batch.sequence, len(batch.leaves)) == (row.shard, row.sequence, row.count)
+    if (
+        is_same_append
+        and root_of([Digest(leaf) for leaf in batch.leaves]) == row.root
+        and case.evidence.index < len(batch.leaves)
+    ):
         return Result("leaves", CheckState.OK, "the leaves have the digest and the root that the chain has")
     message = "the leaves that the chain names for the append do not match its root"
     return Result("leaves", CheckState.LIE, message, case.appended_by)
 
 
-def _contract(case: _Case) -> Result | None:
-    """What this node has read of the log is compared with what the contract says now."""
+def _check_contract(case: _Case) -> Result | None:
+    """Checks this node's copy of the log against the contract's own verification of the leaf."""
     if case.evidence.verified is None:
-        return _missing(case, "contract", "verified", "the contract was not asked") if "verified" in case.evidence.gaps else None
+        return (
+            _missing_result(case, "contract", "verified", "the contract was not asked")
+            if "verified" in case.evidence.gaps
+            else None
+        )
     if case.evidence.verified:
         return Result("contract", CheckState.OK, "the contract verifies the leaf's Merkle proof")
     return Result("contract", CheckState.LIE, "the contract does not verify the leaf's proof: an RPC endpoint lies")
 
 
-def _leaf(case: _Case) -> Result | None:
+def _check_leaf(case: _Case) -> Result | None:
     row, batch, bound = case.evidence.row, case.evidence.batch, case.evidence.bound
     if batch is None or case.evidence.index >= len(batch.leaves):
         return None
     if bound is None:
-        return _missing(case, "leaf", "bound", "no reachable node knows what the leaf stands for")
-    place = (bound.shard, bound.sequence, bound.root) == (row.shard, row.sequence, row.root)
-    if place and leaf_hash(bound.leaf) == batch.leaves[case.evidence.index] and proves(bound):
+        return _missing_result(case, "leaf", "bound", "no reachable node knows what the leaf stands for")
+    is_same_append = (bound.shard, bound.sequence, bound.root) == (row.shard, row.sequence, row.root)
+    if is_same_append and leaf_hash(bound.leaf) == batch.leaves[case.evidence.index] and proves(bound):
         case.leaf = bound.leaf
         return Result("leaf", CheckState.OK, "its Merkle proof leads to the root on chain")
-    giver = (case.evidence.bound_from,) if case.evidence.bound_from else ()
+    source = (case.evidence.bound_from,) if case.evidence.bound_from else ()
     return Result(
         "leaf",
         CheckState.LIE,
         "the leaf that was returned is not the one on chain, or its proof does not lead to the root",
-        giver,
+        source,
     )
 
 
 # a takeover
 
 
-def _takeover(case: _Case) -> Result | None:
+def _check_takeover(case: _Case) -> Result | None:
     """Checks that the replica took a place that its node had, and that was left to it. That placement has an audit of its own."""
     signed, leaf, local = case.evidence.takeover, case.leaf, case.local
     if signed is None or leaf is None:
         return None
-    giver = (case.evidence.takeover_from,) if case.evidence.takeover_from else ()
+    source = (case.evidence.takeover_from,) if case.evidence.takeover_from else ()
     if takeovers.transcript_of(signed) != leaf.transcript:
-        return Result("takeover", CheckState.LIE, "the leaf names another takeover than the one that was returned", giver)
+        return Result("takeover", CheckState.LIE, "the leaf names another takeover than the one that was returned", source)
     try:
         takeover, opened = takeovers.read_takeover(signed, local.cluster)
     except (SignatureInvalid, WireInvalid) as error:
         return Result("takeover", CheckState.LIE, f"the takeover is invalid: {error.message}", case.appended_by)
     case.coordinator = coordinator = PeerId(signed.signer)
-    named = (leaf.round, leaf.object_id, leaf.generation, leaf.epoch, (leaf.peer,))
+    actual = (leaf.round, leaf.object_id, leaf.generation, leaf.epoch, (leaf.peer,))
     expected = (opened.round, opened.object_id, opened.generation, opened.epoch, opened.candidates)
-    if named != expected or leaf.replica not in opened.replicas:
+    if actual != expected or leaf.replica not in opened.replicas:
         return Result("takeover", CheckState.LIE, "the leaf is of another workload, replica or node", case.appended_by)
     if not local.ranking.has_coordinated(coordinator, Shard(opened.shard), Term(opened.term)):
         return Result("takeover", CheckState.LIE, "its author was not among the first ranks of the shard", (coordinator,))
@@ -253,12 +261,12 @@ def _takeover(case: _Case) -> Result | None:
 # the round
 
 
-def _opening(case: _Case) -> Result | None:
+def _check_opening(case: _Case) -> Result | None:
     transcript, local = case.transcript, case.local
     if case.leaf is None:
         return None
     if transcript is None:
-        return _missing(case, "transcript", "coordinator", "no reachable node has kept the round's transcript")
+        return _missing_result(case, "transcript", "coordinator", "no reachable node has kept the round's transcript")
     try:
         opened, inputs = read_round(local, transcript.open, transcript.inputs)
     except (SignatureInvalid, WireInvalid) as error:
@@ -266,10 +274,10 @@ def _opening(case: _Case) -> Result | None:
     if case.evidence.coordinator is not None and case.evidence.coordinator_from != transcript.open.signer:
         return Result("opening", CheckState.MISSING, "the transcript came from a node other than the round's coordinator")
     coordinator, shard, term = PeerId(transcript.open.signer), Shard(opened.shard), Term(opened.term)
-    known = local.view.term_members(term)
-    ranked = coordinator in local.ranking.coordinators(shard, term) if known else _is_proven(local, coordinator)
-    ranked = ranked or coordinator in case.signed_by  # a reserve
-    if shard != shard_of(ObjectId(opened.object_id)) or shard != case.evidence.row.shard or not ranked:
+    term_members = local.view.term_members(term)
+    is_ranked = coordinator in local.ranking.coordinators(shard, term) if term_members else _is_proven(local, coordinator)
+    is_ranked = is_ranked or coordinator in case.signed_by  # a reserve
+    if shard != shard_of(ObjectId(opened.object_id)) or shard != case.evidence.row.shard or not is_ranked:
         return Result(
             "opening", CheckState.LIE, "the node that opened the round is not among the first ranks of its shard", (coordinator,)
         )
@@ -278,11 +286,11 @@ def _opening(case: _Case) -> Result | None:
 
 
 def _is_proven(local: Local, peer: PeerId) -> bool:
-    """A term that has no members of its own yet is coordinated by any registered peer."""
+    """True if ``peer`` is a proven node. Any such node may coordinate a term that has no members yet."""
     return any(node.peer == peer and node.proven for node in local.view.nodes())
 
 
-def _inputs(case: _Case) -> Result | None:
+def _check_inputs(case: _Case) -> Result | None:
     if case.opened is None or case.inputs is None or case.coordinator is None:
         return None
     try:
@@ -296,7 +304,7 @@ def _inputs(case: _Case) -> Result | None:
     return Result("inputs", CheckState.OK, f"{len(digests)} candidates signed the commitments")
 
 
-def _left_out(case: _Case) -> Result | None:
+def _check_exclusions(case: _Case) -> Result | None:
     """Checks which nodes the coordinator left out, and why, by what it signed for the members."""
     opened, transcript, coordinator = case.opened, case.transcript, case.coordinator
     if opened is None or transcript is None or coordinator is None:
@@ -307,11 +315,13 @@ def _left_out(case: _Case) -> Result | None:
         return Result(
             "left out", CheckState.LIE, f"the list of excluded nodes and reasons is forged: {error.message}", case.kept_by
         )
-    named = ", ".join(f"{exclusion.peer.hex()[:16]} ({exclusion.reason})" for exclusion in exclusions)
-    return Result("left out", CheckState.OK, f"left out, as reported to members: {named}" if named else "no node was left out")
+    listing = ", ".join(f"{exclusion.peer.hex()[:16]} ({exclusion.reason})" for exclusion in exclusions)
+    return Result(
+        "left out", CheckState.OK, f"left out, as reported to members: {listing}" if listing else "no node was left out"
+    )
 
 
-def _one_story(case: _Case) -> Result | None:
+def _check_same_messages(case: _Case) -> Result | None:
     """Checks that what the coordinator sent this member is what it kept itself."""
     kept, own = case.evidence.coordinator, case.evidence.member
     if kept is None or own is None or case.coordinator is None:
@@ -327,7 +337,7 @@ def _one_story(case: _Case) -> Result | None:
     return Result("one story", CheckState.LIE, message, (PeerId(own.open.signer),))
 
 
-def _named(case: _Case) -> Result | None:
+def _check_leaf_names_round(case: _Case) -> Result | None:
     """Checks that the leaf is of this round, this workload, this decision."""
     opened, transcript, leaf = case.opened, case.transcript, case.leaf
     if opened is None or transcript is None or leaf is None or case.coordinator is None:
@@ -339,25 +349,25 @@ def _named(case: _Case) -> Result | None:
         opened.epoch,
     )
     if not same or leaf.replica not in opened.replicas or leaf.peer not in opened.candidates:
-        return Result("named", CheckState.LIE, "the leaf is of another round, workload or candidate", case.answers_for_leaf)
+        return Result("named", CheckState.LIE, "the leaf is of another round, workload or candidate", case.responsible_nodes)
     if transcript_root(transcript.open, transcript.inputs, Digest(transcript.evaluation)) != leaf.transcript:
         message = "the leaf names another opening, other inputs or another evaluation than the transcript"
-        sure = case.evidence.coordinator is not None or transcript.evaluation == case.evidence.evaluation
-        both = case.coordinator in case.answers_for_leaf
-        return Result("named", CheckState.LIE, message, (case.coordinator,) if sure and both else ())
+        is_certain = case.evidence.coordinator is not None or transcript.evaluation == case.evidence.evaluation
+        is_responsible = case.coordinator in case.responsible_nodes
+        return Result("named", CheckState.LIE, message, (case.coordinator,) if is_certain and is_responsible else ())
     return Result("named", CheckState.OK, "the leaf names exactly this opening, these inputs and this evaluation")
 
 
-def _demand(case: _Case) -> Result | None:
+def _check_demand(case: _Case) -> Result | None:
     """Checks that the opening's demand is the workload's, as far as the chain still has it."""
     opened = case.opened
     if opened is None or case.coordinator is None:
         return None
     object_id = ObjectId(opened.object_id)
-    found, demand = anchored(case.local.view, object_id), anchored_demand(case.local.view, object_id, opened.epoch)
-    if found is None or demand is None or found.generation != opened.generation:
+    workload, demand = find_workload(case.local.view, object_id), find_demand(case.local.view, object_id, opened.epoch)
+    if workload is None or demand is None or workload.generation != opened.generation:
         return Result("demand", CheckState.SKIPPED, "the chain no longer has that generation or its demand")
-    if demand.resources != found.envelope.resources:
+    if demand.resources != workload.envelope.resources:
         return Result("demand", CheckState.SKIPPED, "the workload's demand is being replaced")
     if demand.demand != opened.demand:
         return Result("demand", CheckState.LIE, "the round decided about another demand than the workload's", (case.coordinator,))
@@ -367,12 +377,14 @@ def _demand(case: _Case) -> Result | None:
 # the decision
 
 
-def _partials(case: _Case) -> Result | None:
+def _check_partials(case: _Case) -> Result | None:
     transcript, opened, parts = case.evidence.coordinator, case.opened, case.local.epoch
     if opened is None or case.coordinator is None:
         return None
     if transcript is None:
-        return _missing(case, "partials", "coordinator", "the coordinator's transcript, which has all partials, is not available")
+        return _missing_result(
+            case, "partials", "coordinator", "the coordinator's transcript, which has all partials, is not available"
+        )
     if parts is None or parts.key_epoch.epoch != opened.epoch:
         return Result("partials", CheckState.MISSING, f"this node does not use the keys of epoch {opened.epoch}")
     committee = [PeerId(peer) for peer in parts.key_epoch.committee]
@@ -402,18 +414,18 @@ def _signed_partial(case: _Case, signed: Signed, committee: Sequence[PeerId]) ->
         partial = open_signed(signed, case.local.cluster, Partial)
     except (SignatureInvalid, WireInvalid):
         return None
-    known = partial.member <= len(committee) and committee[partial.member - 1] == signed.signer
-    return partial if known else None
+    is_member = partial.member <= len(committee) and committee[partial.member - 1] == signed.signer
+    return partial if is_member else None
 
 
-def _decision(case: _Case) -> Result | None:
+def _check_decision(case: _Case) -> Result | None:
     transcript, opened, parts, leaf = case.evidence.coordinator, case.opened, case.local.epoch, case.leaf
     if not case.partials or transcript is None or opened is None or parts is None or leaf is None or case.coordinator is None:
         return None
     committee = [PeerId(peer) for peer in parts.key_epoch.committee]
-    read = _winners_mark if parts.key_epoch.seals_marks else _winners_place
+    read = _open_winners_mark if parts.key_epoch.seals_marks else _open_whole_result
     try:
-        found = read(case, parts, transcript, opened, PeerId(leaf.peer))
+        decision = read(case, parts, transcript, opened, PeerId(leaf.peer))
     except PartialInvalid as error:
         return Result("decision", CheckState.LIE, f"a partial is malformed: {error.message}", (committee[error.member - 1],))
     except DecryptionDisputed:
@@ -424,22 +436,22 @@ def _decision(case: _Case) -> Result | None:
         return Result("decision", CheckState.LIE, f"the result that the members signed is invalid: {error.message}", signers)
     except FheUnavailable as error:
         return Result("decision", CheckState.MISSING, error.message)
-    if isinstance(found, Result):
-        return found
-    if leaf.checked and not found.checked:
+    if isinstance(decision, Result):
+        return decision
+    if leaf.checked and not decision.checked:
         message = "the leaf claims that the decision was checked, but it was not"
-        return Result("decision", CheckState.LIE, message, case.answers_for_leaf)
-    if found.liars:
-        liars = tuple(committee[member - 1] for member in found.liars)
+        return Result("decision", CheckState.LIE, message, case.responsible_nodes)
+    if decision.liars:
+        liars = tuple(committee[member - 1] for member in decision.liars)
         return Result("decision", CheckState.LIE, "it names the winner in spite of a wrong partial", liars)
-    note = "" if found.checked else "; only the minimum number of members took part, so a wrong partial would not show"
+    note = "" if decision.checked else "; only the minimum number of members took part, so a wrong partial would not show"
     return Result("decision", CheckState.OK, f"the partials open to a decision that names the winner{note}")
 
 
-def _winners_mark(case: _Case, parts: EpochParts, transcript: Transcript, opened: Open, winner: PeerId) -> Opened | Result:
+def _open_winners_mark(case: _Case, parts: EpochParts, transcript: Transcript, opened: Open, winner: PeerId) -> Opened | Result:
     """Opens the mark that the winner showed. Raises what the combiner raises."""
-    shown = transcript.shown if isinstance(transcript, MarkTranscript) else ()
-    mark = next((one for one in shown if one.candidate == winner), None)
+    marks = transcript.shown if isinstance(transcript, MarkTranscript) else ()
+    mark = next((mark for mark in marks if mark.candidate == winner), None)
     if mark is None:
         return Result("decision", CheckState.LIE, "the coordinator has no mark of the winner", case.kept_by)
     try:
@@ -451,34 +463,36 @@ def _winners_mark(case: _Case, parts: EpochParts, transcript: Transcript, opened
         return Result("decision", CheckState.LIE, "the mark belongs to another round or node", case.kept_by)
     if len(partials) < parts.key_epoch.threshold:
         return Result("decision", CheckState.LIE, "the mark has parts of too few members", case.kept_by)
-    found = open_mark(parts, name, partials)
-    if not is_marked(found):
-        return Result("decision", CheckState.LIE, "the decision does not mark the winner", case.answers_for_leaf)
-    return found
+    decision = open_mark(parts, name, partials)
+    if not is_marked(decision):
+        return Result("decision", CheckState.LIE, "the decision does not mark the winner", case.responsible_nodes)
+    return decision
 
 
-def _winners_place(case: _Case, parts: EpochParts, transcript: Transcript, opened: Open, winner: PeerId) -> Opened | Result:
+def _open_whole_result(case: _Case, parts: EpochParts, transcript: Transcript, opened: Open, winner: PeerId) -> Opened | Result:
     """Opens the whole result, in an epoch that shows it to the coordinator. Raises what the combiner raises."""
     if sha256(transcript.result) != transcript.evaluation:
         return Result("decision", CheckState.LIE, "the result is not the one that the members signed", case.kept_by)
     places, ciphertexts = read_result(opened, transcript.result)
     quorum = next(iter(case.partials.values())).members
-    found = parts.combiner.open(ciphertexts, quorum, {member: one.partial for member, one in case.partials.items()})
-    if winner not in candidates_in_order(parts.key_epoch, opened, places, found.bits)[: shown_max(len(opened.replicas))]:
+    decision = parts.combiner.open(ciphertexts, quorum, {member: release.partial for member, release in case.partials.items()})
+    if winner not in candidates_in_order(parts.key_epoch, opened, places, decision.bits)[: shown_max(len(opened.replicas))]:
         message = "the decision does not name the winner at a place that is offered"
-        return Result("decision", CheckState.LIE, message, case.answers_for_leaf)
-    return found
+        return Result("decision", CheckState.LIE, message, case.responsible_nodes)
+    return decision
 
 
 # what only a committee member can check
 
 
-def _telemetry(case: _Case) -> Result | None:
+def _check_telemetry(case: _Case) -> Result | None:
     own = case.evidence.member
     if not case.evidence.in_committee:
         return Result("telemetry", CheckState.SKIPPED, "only members of the committee hold it")
     if own is None:
-        return _missing(case, "telemetry", "member", "this member did not evaluate that round, or no longer keeps its telemetry")
+        return _missing_result(
+            case, "telemetry", "member", "this member did not evaluate that round, or no longer keeps its telemetry"
+        )
     try:
         commits = read_commits(case.local, *read_round(case.local, own.open, own.inputs))
     except (SignatureInvalid, WireInvalid) as error:
@@ -494,18 +508,18 @@ def _telemetry(case: _Case) -> Result | None:
     return Result("telemetry", CheckState.OK, "each candidate sent what it had committed to")
 
 
-def _evaluation(case: _Case) -> Result | None:
+def _check_evaluation(case: _Case) -> Result | None:
     transcript, own, fresh = case.transcript, case.evidence.member, case.evidence.evaluation
     if not case.evidence.in_committee:
         return Result("evaluation", CheckState.SKIPPED, "only members of the committee can evaluate again")
     if own is None or case.coordinator is None or transcript is None or not case.telemetry_sound:
         return None
     if fresh is None:
-        return _missing(case, "evaluation", "evaluation", "this member's evaluator is not available")
+        return _missing_result(case, "evaluation", "evaluation", "this member's evaluator is not available")
     parts = case.local.epoch
     signed_by = {PeerId(signed.signer): _evaluation_in(case, own, signed) for signed in (*transcript.partials, *own.partials)}
-    said = {peer: evaluation for peer, evaluation in signed_by.items() if evaluation is not None}
-    liars = tuple(peer for peer, evaluation in said.items() if evaluation != fresh)
+    evaluations = {peer: evaluation for peer, evaluation in signed_by.items() if evaluation is not None}
+    liars = tuple(peer for peer, evaluation in evaluations.items() if evaluation != fresh)
     if liars:
         message = "evaluated again here, the inputs give another result than these members signed"
         own_too = " (including this member: its evaluator now gives a different result)" if case.local.peer in liars else ""
@@ -514,7 +528,7 @@ def _evaluation(case: _Case) -> Result | None:
     if same and transcript.evaluation != fresh:
         message = "evaluated again here, the inputs give another result than the coordinator's transcript names"
         return Result("evaluation", CheckState.LIE, message, (case.coordinator,))
-    agreeing = len(said) if parts is None else f"{len(said)} of {len(parts.key_epoch.committee)}"
+    agreeing = len(evaluations) if parts is None else f"{len(evaluations)} of {len(parts.key_epoch.committee)}"
     return Result("evaluation", CheckState.OK, f"evaluated again here, bit for bit what {agreeing} members signed")
 
 
@@ -528,22 +542,22 @@ def _evaluation_in(case: _Case, own: Transcript, signed: Signed) -> Digest | Non
     return evaluation if partial.transcript == transcript_root(own.open, own.inputs, evaluation) else None
 
 
-def _missing(case: _Case, check: str, gap: str, message: str) -> Result:
+def _missing_result(case: _Case, check: str, gap: str, message: str) -> Result:
     why = case.evidence.gaps.get(gap, "")
     return Result(check, CheckState.MISSING, f"{message}: {why}" if why else message)
 
 
-_LEAF_CHECKS: Sequence[_Check] = (_log, _batch, _contract, _leaf)
+_LEAF_CHECKS: Sequence[_Check] = (_check_log, _check_batch, _check_contract, _check_leaf)
 
 _ROUND_CHECKS: Sequence[_Check] = (
-    _opening,
-    _inputs,
-    _left_out,
-    _one_story,
-    _named,
-    _demand,
-    _partials,
-    _decision,
-    _telemetry,
-    _evaluation,
+    _check_opening,
+    _check_inputs,
+    _check_exclusions,
+    _check_same_messages,
+    _check_leaf_names_round,
+    _check_demand,
+    _check_partials,
+    _check_decision,
+    _check_telemetry,
+    _check_evaluation,
 )

@@ -8,7 +8,7 @@ from collections.abc import Callable, Coroutine, Hashable
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar
 
-Place = TypeVar("Place", bound=Hashable)
+Destination = TypeVar("Destination", bound=Hashable)
 Item = TypeVar("Item")
 
 Spawn = Callable[[Coroutine[Any, Any, None]], asyncio.Task[None]]
@@ -26,26 +26,28 @@ class BatchPace:
     """How long each batch waits for more items."""
 
 
-class Batches(Generic[Place, Item]):
-    """Calls ``send`` with the items of each place, in their order."""
+class Batches(Generic[Destination, Item]):
+    """Calls ``send`` with the items for each destination, in their order."""
 
-    def __init__(self, send: Callable[[Place, list[Item]], Coroutine[Any, Any, None]], pace: BatchPace, spawn: Spawn) -> None:
+    def __init__(
+        self, send: Callable[[Destination, list[Item]], Coroutine[Any, Any, None]], pace: BatchPace, spawn: Spawn
+    ) -> None:
         self._send = send
         self._pace = pace
         self._spawn = spawn
-        self._waiting: dict[Place, list[Item]] = {}
+        self._waiting: dict[Destination, list[Item]] = {}
 
-    def add(self, place: Place, item: Item) -> None:
-        if place not in self._waiting:
-            self._waiting[place] = []
-            self._spawn(self._drain(place))
-        self._waiting[place].append(item)
+    def add(self, destination: Destination, item: Item) -> None:
+        if destination not in self._waiting:
+            self._waiting[destination] = []
+            self._spawn(self._drain(destination))
+        self._waiting[destination].append(item)
 
-    async def _drain(self, place: Place) -> None:
-        most = self._pace.items_max
-        while self._waiting[place]:
+    async def _drain(self, destination: Destination) -> None:
+        size = self._pace.items_max
+        while self._waiting[destination]:
             await asyncio.sleep(self._pace.gather_s)
-            items, self._waiting[place] = self._waiting[place], []
-            sending = [self._spawn(self._send(place, items[begin : begin + most])) for begin in range(0, len(items), most)]
+            items, self._waiting[destination] = self._waiting[destination], []
+            sending = [self._spawn(self._send(destination, items[begin : begin + size])) for begin in range(0, len(items), size)]
             await asyncio.wait(sending, timeout=self._pace.patience_s)
-        del self._waiting[place]
+        del self._waiting[destination]

@@ -76,7 +76,12 @@ class Core:
         self.keys = KeyKeeper(local, self.holders)
         self.held_pads = HeldPads(local, pads)
         self.member = CommitteeMember(
-            local, journal.rounds, journal.asked, self.held_pads, chosen=self.keys.chosen, held_before=self.holders.held_before
+            local,
+            journal.rounds,
+            journal.asked,
+            self.held_pads,
+            chosen=self.keys.winners_of,
+            held_before=self.holders.held_before,
         )
         self.member.ended_before = self.holders.ended_before
         self.relays = Relays(local, self.member)
@@ -89,7 +94,7 @@ class Core:
         self.acknowledged = AcknowledgedRecords(local)
         self._waiting = WaitingRecords(local, self._waiting_reason)
         self._disk_full = ""
-        """Says what the disk said when it last took no write."""
+        """The error of the last failed write to the journal; empty while writes succeed."""
 
     # messages
 
@@ -97,7 +102,7 @@ class Core:
         """Handles one message of a round. What is forged or malformed is dropped and logged."""
         try:
             message, signed = open_any(sender, payload, self.local.cluster)
-            return self._shown(self._dispatch(sender, message, signed))
+            return self._report_locally(self._dispatch(sender, message, signed))
         except (SignatureInvalid, WireInvalid) as error:
             log.warning("a message of %s is dropped: %s", sender.hex()[:16], error)
             return []
@@ -165,10 +170,10 @@ class Core:
                 return self.coordinator.on_countersignature(sender, message, signed)
             case rounds.Bound() | rounds.Countersigned():
                 return self.holdings.on_bound(sender, message)
-        return self._dispatch_of_places(sender, message, signed)
+        return self._dispatch_places(sender, message, signed)
 
-    def _dispatch_of_places(self, sender: PeerId, message: Message, signed: Signed) -> Effects:
-        """Handles what is said of places that are endorsed, held for a group, or kept for a successor."""
+    def _dispatch_places(self, sender: PeerId, message: Message, signed: Signed) -> Effects:
+        """Handles the messages about places that are endorsed, held for a group, or kept for a successor."""
         match message:
             case endorsements.EndorsedLeaves():
                 return self.holdings.on_endorsed(sender, message)
@@ -191,10 +196,10 @@ class Core:
                 return self.coordinator.on_places_held(sender, message)
             case groups.TrialAnswer():
                 return self.trials.on_answer(sender, message)
-        return self._dispatch_of_delay(sender, message, signed)
+        return self._dispatch_delays(sender, message, signed)
 
-    def _dispatch_of_delay(self, sender: PeerId, message: Message, signed: Signed) -> Effects:
-        """Handles what is said when a member is silent, or a replica has to wait."""
+    def _dispatch_delays(self, sender: PeerId, message: Message, signed: Signed) -> Effects:
+        """Handles the messages about silent members and waiting replicas."""
         match message:
             case admission.RoundQueue():
                 return self.admissions.on_queue(sender, message)
@@ -207,9 +212,9 @@ class Core:
             case silence.Silent():
                 return self.coordinator.on_silent(sender, message, signed)
             case silence.Silences():
-                said = open_signed(message.statements[0], self.local.cluster, silence.Silent)
-                if (parts := self.local.parts_of(said.epoch)) is not None:
-                    self.local.silent.take(self.local.cluster, parts.key_epoch, said, message.statements)
+                statement = open_signed(message.statements[0], self.local.cluster, silence.Silent)
+                if (parts := self.local.parts_of(statement.epoch)) is not None:
+                    self.local.silent.record(self.local.cluster, parts.key_epoch, statement, message.statements)
             case holders.HeldElsewhere():
                 self.coordinator.on_held_elsewhere(sender, message)
             case waiting.TryAgain():
@@ -227,12 +232,12 @@ class Core:
         if (parts := self.local.parts_of(epoch)) is not None and parts.evaluator is not None:
             parts.evaluator.wake()
 
-    def _on_passed(self, by: PeerId, passed: rounds.Passed) -> Effects:
+    def _on_passed(self, forwarder: PeerId, passed: rounds.Passed) -> Effects:
         message, signed = open_passed(passed, self.local.cluster), passed.message
         signer = PeerId(signed.signer)
         match message:
             case rounds.Open():
-                return self.candidate.on_passed_open(by, message, signed)
+                return self.candidate.on_passed_open(forwarder, message, signed)
             case rounds.Commit():
                 return self.coordinator.on_commit(signer, message, signed)
             case rounds.Inputs():
@@ -240,18 +245,18 @@ class Core:
             case rounds.Telemetry():
                 return self.member.on_telemetry(signer, message, signed)
             case rounds.ReleaseRequest():
-                return self.relays.on_passed(by, message, signed)
+                return self.relays.on_passed(forwarder, message, signed)
             case rounds.Release() | marks.SealedRelease() | rounds.Withheld():
                 return self._dispatch(signer, message, signed)
 
     # statuses and holdings
 
     def receive_status(self, sender: PeerId, entries: Iterable[StatusEntry]) -> tuple[list[StatusAck], Effects]:
-        """Answers a batch, with one look at what follows from any news."""
-        news = self.statuses.renewals_heard - self.leases.repeats
+        """Acknowledges a batch of status records, and advances the coordinator once if any of them was new."""
+        changes_before = self.statuses.renewals_heard - self.leases.repeats
         acks = [self.statuses.read(sender, entry) for entry in entries]
-        has_news = self.statuses.renewals_heard - self.leases.repeats > news
-        return acks, self._shown(self.coordinator.tick()) if has_news else []
+        has_news = self.statuses.renewals_heard - self.leases.repeats > changes_before
+        return acks, self._report_locally(self.coordinator.tick()) if has_news else []
 
     def receive_renewals(self, sender: PeerId, renewals: Iterable[Signed]) -> tuple[list[RenewReply], Effects]:
         """Answers the signed renewals of a node before 0.9.0. Raises SignatureInvalid, WireInvalid."""
@@ -259,15 +264,15 @@ class Core:
         return [ack.reply for ack in acks if ack.reply is not None], effects
 
     def receive_renewal(self, sender: PeerId, payload: bytes) -> tuple[RenewReply, Effects]:
-        """Answers a single one of them."""
+        """Answers one signed renewal of a node before 0.9.0."""
         (reply,), effects = self.receive_renewals(sender, [decode(payload, Signed)])
         return reply, effects
 
     def _as_records(self, sender: PeerId, renewals: Iterable[Signed]) -> list[StatusRecord]:
-        return [StatusRecord(number=0, report=self.leases.opened(sender, signed)) for signed in renewals]
+        return [StatusRecord(number=0, report=self.leases.open_renewal(sender, signed)) for signed in renewals]
 
     def on_ack(self, sent: SendStatus, ack: StatusAck) -> Effects:
-        """Takes a receiver's answer. One that has lost the record, as by a restart, gets it again at once."""
+        """Handles the acknowledgement of a status record. A receiver that has lost the record gets it again at once."""
         if ack.is_kept:
             self.acknowledged.add(sent)
         elif self.acknowledged.remove(sent) and ack.reply is None:
@@ -277,23 +282,23 @@ class Core:
             return []
         self.renewals.end_heard(sent.key, sent.peer, sent.record.number)
         is_current = binding is not None and leaf_of(binding.leaf) == report.bound.leaf
-        return self._shown(self.holdings.on_renew_reply(sent.key, sent.peer, ack.reply)) if is_current else []
+        return self._report_locally(self.holdings.on_renew_reply(sent.key, sent.peer, ack.reply)) if is_current else []
 
     def on_holding(self, sender: PeerId, holding: holders.Holding) -> tuple[holders.HoldingHeard, Effects]:
         """Answers a holder's announcement to the committee."""
         return self.holders.on_holding(sender, holding), self.holders.endorse()
 
     def on_holdings(self, sender: PeerId, answer: HoldingsAnswer | HeldRecords) -> Effects:
-        """Takes all that ``sender`` holds of some shards. Raises SignatureInvalid or WireInvalid."""
+        """Handles a node's list of its replicas in some shards. Raises SignatureInvalid or WireInvalid."""
         for record in answer.records if isinstance(answer, HeldRecords) else self._as_records(sender, answer.renewals):
             self.statuses.read(sender, record)
         shards, listening = self.coordinator.shards, self.coordinator.shards.listening
-        shards.heard_all_of(sender, answer.shards)
+        shards.note_roll_answer(sender, answer.shards)
         has_ended = shards.listening != listening  # a tick looks at every replica, so not each node's answer gets one
-        return self._shown(self.coordinator.tick()) if has_ended else []
+        return self._report_locally(self.coordinator.tick()) if has_ended else []
 
     def receive_pending(self, sender: PeerId, payload: bytes) -> None:
-        """Takes the word of a coordinator before 0.9.0 on a replica that waits. Raises SignatureInvalid or WireInvalid."""
+        """Handles a report on a waiting replica from a coordinator before 0.9.0. Raises SignatureInvalid or WireInvalid."""
         pending = open_signed(decode(payload, Signed), self.local.cluster, PendingReason, by=sender)
         self.statuses.read(sender, StatusRecord(number=0, report=pending, is_queued=sentences.is_queued(pending.status.message)))
 
@@ -309,7 +314,7 @@ class Core:
 
         With ``faults``, what a role raises is added there and the others go on: one bad round must not cost a node its leases.
         """
-        view_changed |= self.local.standby.look()
+        view_changed |= self.local.standby.refresh()
         self.local.term_age_s()
         self.local.recent_committees()
         steps: list[Callable[[], Effects]] = [
@@ -318,7 +323,7 @@ class Core:
             lambda: self.statuses.review(view_changed=view_changed),
             self.member.look_again,
             *(role.tick for role in (self.admissions, self.relays, self.keys, self.offers, self.candidate)),
-            lambda: self._look_at_holdings(view_changed),
+            lambda: self._advance_holdings(view_changed),
             self.coordinator.view_changed if view_changed else self.coordinator.tick,
             self._waiting.tick,
         ]
@@ -330,72 +335,73 @@ class Core:
                 if faults is None:
                     raise
                 faults.append(fault)
-        return self._shown(effects)
+        return self._report_locally(effects)
 
-    def _look_at_holdings(self, view_changed: bool) -> Effects:
-        """A full disk holds up what is to run here, and nothing that this node does for others. The next turn tries again."""
+    def _advance_holdings(self, view_changed: bool) -> Effects:
+        """Advances this node's own replicas. A full disk delays only these, and not the node's other roles."""
         try:
             with self.holdings.together():
-                effects, full = self.holdings.look_again(view_changed=view_changed or bool(self._disk_full)), ""
+                effects, disk_error = self.holdings.look_again(view_changed=view_changed or bool(self._disk_full)), ""
         except StorageUnavailable as error:
-            effects, full = [], error.message
-        if full and full != self._disk_full:
-            log.error("this node's replicas have to wait: %s", full)
-        self._disk_full = full
+            effects, disk_error = [], error.message
+        if disk_error and disk_error != self._disk_full:
+            log.error("this node's replicas have to wait: %s", disk_error)
+        self._disk_full = disk_error
         return effects
 
-    def on_content(self, wanted: Digest, content: bytes | None) -> Effects:
+    def on_content(self, digest: Digest, content: bytes | None) -> Effects:
         """Hands the result of a FetchContent to the roles."""
         roles = (self.member, self.keys, self.offers, self.candidate, self.holdings, self.held_pads)
         with self.holdings.together():
-            return self._shown([effect for role in roles for effect in role.on_content(wanted, content)])
+            return self._report_locally([effect for role in roles for effect in role.on_content(digest, content)])
 
     def on_pads_made(self, epoch: int, batch: Digest, made: Made | None) -> Effects:
-        """Takes the result of a MakePads; ``made`` is None when it came to nothing."""
+        """Handles the result of a MakePads; ``made`` is None if it failed."""
         return self.own_pads.on_made(epoch, batch, made)
 
     def on_pads_held(self, peer: PeerId, batch: Digest, voucher: bytes = b"") -> Effects:
         """Notes that a committee member holds a batch of this node's; openings may have waited for that."""
         self.own_pads.on_held(peer, batch, voucher)
-        return self._shown(self.candidate.tick())
+        return self._report_locally(self.candidate.tick())
 
     def on_pads_checked(self, maker: PeerId, batch: Digest, pads: tuple[bytes, ...] | None) -> Effects:
         """Takes the result of a CheckPads; ``pads`` is None for a proof that does not hold."""
-        return self._shown(self.held_pads.on_checked(maker, batch, pads) + self.member.on_pads())
+        return self._report_locally(self.held_pads.on_checked(maker, batch, pads) + self.member.on_pads())
 
     def on_evaluator_free(self, round: RoundId) -> Effects:
-        """Notes that the evaluation of ``round`` has ended. :meth:`on_evaluated` follows, and is enough where there is no
-        hurry.
+        """Starts the next evaluation early, before :meth:`on_evaluated` handles the result of ``round``.
+
+        Calling it is optional.
         """
-        return self._shown(self.member.on_evaluator_free(round))
+        return self._report_locally(self.member.on_evaluator_free(round))
 
     def on_evaluated(self, round: RoundId, result: bytes | None) -> Effects:
-        return self._shown(self.member.on_evaluated(round, result))
+        return self._report_locally(self.member.on_evaluated(round, result))
 
     def on_append(self, shard: Shard, sequence: int, outcome: str) -> Effects:
-        return self._shown(self.coordinator.on_append(shard, sequence, outcome))
+        return self._report_locally(self.coordinator.on_append(shard, sequence, outcome))
 
     def on_turn(self, shard: Shard, at_s: int, *, refused: int = 0) -> Effects:
         """Notes when this node's turn begins (Unix time), or when the turn ends that made the append ``refused`` fail."""
-        return self._shown(self.coordinator.on_turn(shard, at_s, refused))
+        return self._report_locally(self.coordinator.on_turn(shard, at_s, refused))
 
     def status_changed(self, key: ReplicaKey, status: InstanceStatus) -> None:
-        """Takes what the agent says of a replica."""
+        """Records the agent's status of a replica."""
         self.renewals.status_changed(key, status)
         if key not in self.renewals.notices:  # a successor in its place would escape the deadline
             self.candidate.vacancies.status_changed(key, status)
         if status.phase in ("Succeeded", "Failed"):
             self._report_room(key)
-            self.holdings.has_ended(key)
+            self.holdings.note_finished(key)
 
     def release(self, key: ReplicaKey) -> Effects:
         if key not in self.renewals.notices:
-            self.candidate.vacancies.stopped(key)
+            self.candidate.vacancies.note_stopped(key)
         self._report_room(key)
-        return self._shown(self.holdings.stopped(key))
+        return self._report_locally(self.holdings.note_stopped(key))
 
     def _report_room(self, key: ReplicaKey) -> None:
-        """A node with a share reports the end of a replica itself. For other nodes the coordinator does."""
+        """Announces a replica's freed room if this node lends a share. For other nodes the coordinator does that."""
         binding = self.holdings.get(key) if self.local.traits.share() is not None else None
         if binding is not None and binding.state != "reserved" and key in self._capacity.promised():
             self.candidate.room_freed(key.object_id)
@@ -405,22 +411,22 @@ class Core:
         if self.holdings.is_ending(key, at_once=at_once):
             return []
         self.candidate.keep_off(key.object_id)
-        return self._shown(self.holdings.evict(key, at_once=at_once))
+        return self._report_locally(self.holdings.evict(key, at_once=at_once))
 
     def _waiting_reason(self, key: ReplicaKey) -> str:
         return "" if self.trials.has(key.object_id, key.generation) else self.coordinator.waiting_reason(key)
 
-    def _shown(self, effects: Effects) -> Effects:
-        """Reports here what is to be shown, and passes it on to the home nodes."""
-        out: Effects = []
+    def _report_locally(self, effects: Effects) -> Effects:
+        """Carries out the effects Show and ReplicaGone. Returns the other effects, with the status records for home nodes."""
+        remaining: Effects = []
         for effect in effects:
             if isinstance(effect, Show) and self.trials.has(effect.key.object_id, effect.key.generation):
                 continue
             if isinstance(effect, Show):
                 self.statuses.show(effect)
-                out += self._waiting.change(effect)
+                remaining += self._waiting.change(effect)
             elif isinstance(effect, ReplicaGone):
                 self._reports.gone(*effect.key)
             else:
-                out.append(effect)
-        return out
+                remaining.append(effect)
+        return remaining

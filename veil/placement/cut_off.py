@@ -1,7 +1,7 @@
 """Finds out whether this node may be on the wrong side of a partition: the committee can decide there, and not here.
 
-A majority of the committee decides a placement, so at most one side can. Only members that answer count: SWIM takes the words of
-others to declare a node dead, and a node that is alone has nobody who could join in.
+A majority of the committee decides a placement, so at most one side can. Only members that answer count: SWIM needs other nodes'
+reports to declare a node dead, and an isolated node gets none.
 """
 
 from veil.mesh.ports import Mesh, PeerState
@@ -9,7 +9,7 @@ from veil.placement.ports import ClusterView
 from veil.types import Clock, PeerId
 
 ASKED_EVERY_S = 0.5
-"""How old the answer may be: it is wanted at every tick."""
+"""How long the answer is cached, because every tick asks for it."""
 
 
 class CutOff:
@@ -17,7 +17,7 @@ class CutOff:
 
     ``patience_s``: how long a member may be silent before it counts, so that a busy moment is no partition.
 
-    While the chain's key epoch is not known here, anybody else may be of its committee.
+    While the chain's key epoch is not known here, any other node may be a committee member.
     """
 
     def __init__(self, mesh: Mesh, view: ClusterView, clock: Clock, *, patience_s: float) -> None:
@@ -25,26 +25,26 @@ class CutOff:
         self._view = view
         self._clock = clock
         self._patience_s = patience_s
-        self._silent_s: dict[PeerId, float] = {}
+        self._silent_since_s: dict[PeerId, float] = {}
         self._asked_s = float("-inf")
         self._answer = True
 
     def __call__(self) -> bool:
         if (now := self._clock.monotonic_s()) - self._asked_s >= ASKED_EVERY_S:
-            self._asked_s, self._answer = now, self._look(now)
+            self._asked_s, self._answer = now, self._is_cut_off(now)
         return self._answer
 
     def is_left_alone(self) -> bool:
         """True if the cluster's only other node is silent, and can decide nothing without this one. SWIM never calls it dead."""
-        if self() or len(self._silent_s) != 1 or self._asked_s - min(self._silent_s.values()) < self._patience_s:
+        if self() or len(self._silent_since_s) != 1 or self._asked_s - min(self._silent_since_s.values()) < self._patience_s:
             return False
-        return {member.peer for member in self._mesh.members()} == {self._mesh.peer_id, *self._silent_s}
+        return {member.peer for member in self._mesh.members()} == {self._mesh.peer_id, *self._silent_since_s}
 
-    def _look(self, now: float) -> bool:
+    def _is_cut_off(self, now: float) -> bool:
         epoch, members = self._view.key_epoch(), self._mesh.members()
         if epoch is None:
             return any(member.peer != self._mesh.peer_id for member in members)
-        there = {member.peer for member in members if member.state is PeerState.ALIVE}
-        silent = {PeerId(peer) for peer in epoch.committee} - there
-        self._silent_s = {peer: self._silent_s.get(peer, now) for peer in silent}
-        return sum(now - since_s >= self._patience_s for since_s in self._silent_s.values()) >= epoch.threshold
+        alive = {member.peer for member in members if member.state is PeerState.ALIVE}
+        silent = {PeerId(peer) for peer in epoch.committee} - alive
+        self._silent_since_s = {peer: self._silent_since_s.get(peer, now) for peer in silent}
+        return sum(now - since_s >= self._patience_s for since_s in self._silent_since_s.values()) >= epoch.threshold

@@ -129,7 +129,7 @@ class CheckPads:
 
 @dataclass(frozen=True, slots=True)
 class DropContent:
-    """Drops a content that this node need not keep any more."""
+    """Drops a content that this node no longer needs."""
 
     digest: Digest
 

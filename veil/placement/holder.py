@@ -10,7 +10,7 @@ from veil.wire.placement.rounds import AnyBound
 
 
 class _Proof:
-    """Has one instance."""
+    """The type of ADMITTED, which is its only instance."""
 
 
 ADMITTED = _Proof()
@@ -18,7 +18,7 @@ ADMITTED = _Proof()
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Holder:
-    """Is the node that holds a replica."""
+    """A node that the gate has admitted as the holder of a replica."""
 
     proof: _Proof
     key: ReplicaKey
@@ -31,7 +31,7 @@ class Holder:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DataHolder:
-    """Is the node that has a claim's data, and may get the key to its backups."""
+    """A node that has a claim's data, and may get the key to its backups."""
 
     proof: _Proof
     peer: PeerId

@@ -7,37 +7,37 @@ from veil.wire.compatibility import ReleaseFeature
 from veil.wire.presence import PresenceOfOneWhoAbstains, knows, read_presence
 
 MEMBERS_AGE_S = 0.02
-"""How old the answer to "who is gone" may be."""
+"""How long the mesh's list of members is cached."""
 
 
 class MeshLiveness:
-    """Says which nodes are gone, as SWIM sees it; it looks once for all questions of one moment."""
+    """Says which nodes are gone, as SWIM sees it."""
 
     def __init__(self, mesh: Mesh, clock: Clock) -> None:
         self._mesh = mesh
         self._clock = clock
-        self._asked_s = float("-inf")
-        self._here: set[PeerId] = set()
+        self._refreshed_s = float("-inf")
+        self._present: set[PeerId] = set()
         self._aside: set[PeerId] = set()
 
     def gone(self, peer: PeerId) -> bool:
-        self._look()
-        return peer not in self._here
+        self._refresh()
+        return peer not in self._present
 
     def stands_aside(self, peer: PeerId) -> bool:
-        self._look()
+        self._refresh()
         return peer in self._aside
 
-    def _look(self) -> None:
-        if (now := self._clock.monotonic_s()) - self._asked_s > MEMBERS_AGE_S:
-            self._asked_s, members = now, self._mesh.members()
-            self._here = {member.peer for member in members if member.state not in (PeerState.DEAD, PeerState.LEFT)}
+    def _refresh(self) -> None:
+        if (now := self._clock.monotonic_s()) - self._refreshed_s > MEMBERS_AGE_S:
+            self._refreshed_s, members = now, self._mesh.members()
+            self._present = {member.peer for member in members if member.state not in (PeerState.DEAD, PeerState.LEFT)}
             self._aside = standing_aside(members)
 
     def abstains(self, peer: PeerId) -> int:
         """Returns the key epoch in which ``peer`` says itself that it can check no decision; 0 for none."""
-        said = (read_presence(member.metadata) for member in self._mesh.members() if member.peer == peer)
-        return next((one.abstains for one in said if isinstance(one, PresenceOfOneWhoAbstains)), 0)
+        presences = (read_presence(member.metadata) for member in self._mesh.members() if member.peer == peer)
+        return next((presence.abstains for presence in presences if isinstance(presence, PresenceOfOneWhoAbstains)), 0)
 
     def says_it_has(self, peer: PeerId, feature: ReleaseFeature) -> bool:
         """True if ``peer`` says of itself that its release has the feature."""

@@ -28,7 +28,7 @@ Committee = tuple[tuple[bytes, ...], int]
 
 @dataclass(kw_only=True)
 class Local:
-    """Holds what every machine of this node is handed. Only ``epoch`` and ``last_epoch`` change."""
+    """Holds what all state machines of this node share. Only ``epoch`` and ``last_epoch`` change."""
 
     identity: Identity
     cluster: ClusterId
@@ -39,7 +39,7 @@ class Local:
     settings: PlacementSettings
     traits: Traits = field(default_factory=Traits)
     cut_off: Callable[[], bool] = lambda: False
-    """True if the committee may decide without anybody whom this node sees (:mod:`veil.placement.cut_off`)."""
+    """True if a quorum of the committee may be deciding beyond a partition (:mod:`veil.placement.cut_off`)."""
     is_left_alone: Callable[[], bool] = lambda: False
     """True if the cluster's only other node is silent, and can decide nothing without this one."""
     epoch: EpochParts | None = None
@@ -47,7 +47,7 @@ class Local:
     last_epoch: EpochParts | None = None
     """The epoch before, for as long as rounds that were begun in it may go on."""
     next_epoch: Callable[[], EpochParts | None] = lambda: None
-    """The epoch that takes over once it is activated, as far as it is here: pads are made for it before."""
+    """Returns the next epoch if its material is here. Pads are made for it before it is activated."""
     demands: AskedDemands = field(default_factory=AskedDemands)
     probes_confirm: Callable[[PeerId], bool] = lambda peer: True
     """True unless a node that the mesh calls gone may still answer this one (:mod:`veil.placement.probes`)."""
@@ -76,17 +76,17 @@ class Local:
         return self.identity.peer_id
 
     def parts_of(self, epoch: int) -> EpochParts | None:
-        """Returns the parts of ``epoch`` if this node works with it, be it only to end what was begun."""
+        """Returns the parts of ``epoch`` if it is the present one, or the previous one whose rounds may still finish."""
         for parts in (self.epoch, self.last_epoch):
             if parts is not None and parts.key_epoch.epoch == epoch:
                 return parts
         return None
 
-    def prepared(self, epoch: int) -> EpochParts | None:
-        """Returns what :meth:`parts_of` does, or the parts of the next epoch. No round is decided in that one yet."""
-        following = self.next_epoch()
-        is_next = following is not None and following.key_epoch.epoch == epoch
-        return self.parts_of(epoch) or (following if is_next else None)
+    def parts_including_next(self, epoch: int) -> EpochParts | None:
+        """Returns the parts of ``epoch`` if it is the previous, present or next one. The next one decides no rounds yet."""
+        upcoming = self.next_epoch()
+        is_next = upcoming is not None and upcoming.key_epoch.epoch == epoch
+        return self.parts_of(epoch) or (upcoming if is_next else None)
 
     def committee(self) -> set[PeerId]:
         """Returns the members of all epochs that this node works with or prepares."""
@@ -98,7 +98,9 @@ class Local:
         if self.epoch is not None:
             now, epoch = self.now(), self.epoch.key_epoch
             self._committees[epoch.committee, epoch.threshold] = now
-            self._committees = {known: at_s for known, at_s in self._committees.items() if now - at_s < RETIRED_COMMITTEE_S}
+            self._committees = {
+                committee: at_s for committee, at_s in self._committees.items() if now - at_s < RETIRED_COMMITTEE_S
+            }
         return list(self._committees)
 
     def peer_has(self, peer: PeerId, feature: ReleaseFeature) -> bool:
@@ -115,7 +117,7 @@ class Local:
         return self.liveness.stands_aside(peer) or (peer != self.peer and self.liveness.gone(peer) and self.probes_confirm(peer))
 
     def seems_gone(self, peer: PeerId) -> bool:
-        """The same without probes, for choices that a false report cannot make unsafe."""
+        """True if the mesh calls ``peer`` gone, or it stands aside. Use it only where a false report is harmless."""
         return self.liveness.gone(peer) or self.liveness.stands_aside(peer)
 
     def may_act(self, peer: PeerId, shard: Shard, term: Term) -> bool:
@@ -134,9 +136,9 @@ class Local:
         return [peer for peer in self.ranking.coordinators(shard, term) if not self.is_gone(peer)][:1]
 
     def cannot_check(self, round: bytes) -> Callable[[PeerId, int], bool]:
-        """Returns what says whether a member of an epoch cannot check ``round``: it is gone or silent, or says so itself."""
+        """Returns a test of whether a member of an epoch cannot check ``round``: it is gone, is silent, or abstains."""
 
-        def cannot(peer: PeerId, epoch: int) -> bool:
+        def is_unable(peer: PeerId, epoch: int) -> bool:
             if self.silent.has(round, peer):
                 return True
             if peer == self.peer:
@@ -144,7 +146,7 @@ class Local:
                 return parts is not None and parts.decryptor is None
             return self.is_gone(peer) or self.liveness.abstains(peer) == epoch
 
-        return cannot
+        return is_unable
 
     def term_age_s(self) -> float:
         """Returns how long ago this node first saw the present term. Its machines call it at every turn."""
@@ -165,8 +167,8 @@ class Local:
         """Returns unix seconds at which a round that begins now is over at the latest, whatever its coordinator says."""
         return self.wall_s() + int(self.settings.round_s) + CLOCKS_APART_MAX_S
 
-    def takes(self, opened: Open) -> bool:
-        """True if an opening has the form that is due, and ends neither in the past nor later than a round may."""
+    def accepts_opening(self, opened: Open) -> bool:
+        """True if an opening has the required form, has not expired, and ends no later than a round may."""
         return self.wall_s() <= opened.expires_s <= self.latest_end_s() and has_due_form(self.view, opened)
 
     def sign(self, message: Message) -> Signed:

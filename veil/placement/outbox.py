@@ -40,20 +40,20 @@ class Outbox:
         self._batches.add((send.peer, send.protocol), send)
 
     async def _send_all(self, route: tuple[PeerId, str], sends: list[Send]) -> None:
-        """If a bundle fails, as with nodes of earlier versions, each of its messages goes alone."""
+        """Sends the messages as one bundle. If that fails, as with older nodes, it sends each alone."""
         peer, protocol = route
         if peer == self._local.peer:
-            self._receive(protocol, [one.message for one in sends])
+            self._receive(protocol, [send.message for send in sends])
         elif len(sends) == 1:
             await self._send(sends[0])
         else:
             try:
-                payload = encode(MessageBundle(messages=tuple(one.message for one in sends)))
+                payload = encode(MessageBundle(messages=tuple(send.message for send in sends)))
                 await self._mesh.request(peer, BUNDLED[protocol], payload, deadline_s=sends[0].deadline_s)
             except VeilError as error:
                 log.debug("%s to %s: %s", BUNDLED[protocol], peer.hex()[:16], error.message)
-                for one in sends:
-                    self._spawn(self._send(one))
+                for send in sends:
+                    self._spawn(self._send(send))
 
     async def _send(self, send: Send) -> None:
         try:

@@ -37,8 +37,8 @@ ASK_S = 5.0
 """How long to wait for a member's answer. It has a few bytes, but the member may be checking the batches of many nodes."""
 
 TAKE_S = 5.0
-LOOK_S = 0.1
-"""A node that writes a workload waits at most TAKE_S for a pad, which is looked for each LOOK_S. The demand follows then."""
+POLL_S = 0.1
+"""A node that writes a workload polls for a pad each POLL_S, for at most TAKE_S. Without one, it writes the demand later."""
 
 
 class PadWork:
@@ -49,29 +49,29 @@ class PadWork:
         self._core = core
         self._local = core.local
         self._perform = perform
-        self._one = asyncio.Lock()
+        self._cpu_lock = asyncio.Lock()
 
-    async def do(self, asked: MakePads | AskPads | CheckPads | DropContent) -> None:
-        match asked:
+    async def do(self, effect: MakePads | AskPads | CheckPads | DropContent) -> None:
+        match effect:
             case MakePads():
-                await self._make(asked)
+                await self._make(effect)
             case AskPads():
-                await self._ask(asked)
+                await self._ask(effect)
             case CheckPads():
-                await self._check(asked)
+                await self._check(effect)
             case DropContent():
-                await self._drop(asked.digest)
+                await self._drop(effect.digest)
 
     async def take(self, epoch: Epoch) -> ProvenPad:
         """Returns a pad for a demand; that takes some seconds after a start, and where many are used at once."""
         until_s = self._local.now() + TAKE_S
         while True:
-            if (taken := self._core.own_pads.take_proven(epoch)) is not None:
-                return taken
+            if (pad := self._core.own_pads.take_proven(epoch)) is not None:
+                return pad
             if self._local.now() > until_s:
                 problem = self._core.own_pads.problem or "its next pads are being made"
                 raise FheUnavailable(f"the workload's resources cannot be encrypted yet: {problem}", hint="try again shortly")
-            await asyncio.sleep(LOOK_S)
+            await asyncio.sleep(POLL_S)
 
     def sign(self, message: Message) -> Signed:
         return self._local.sign(message)
@@ -82,55 +82,55 @@ class PadWork:
         self._perform(effects)
         return encode(answer)
 
-    async def _make(self, asked: MakePads) -> None:
-        """The content is put where members fetch it, and not kept in memory."""
-        digest, made = Digest(bytes(32)), None
-        if (parts := self._local.prepared(asked.epoch)) is not None:
+    async def _make(self, effect: MakePads) -> None:
+        """Makes a batch of pads. Its content goes to the mesh's store, where members fetch it, and does not stay in memory."""
+        digest, batch = Digest(bytes(32)), None
+        if (parts := self._local.parts_including_next(effect.epoch)) is not None:
             parts.pads.set_source(self)
             try:
-                async with self._one:
-                    made = await asyncio.to_thread(parts.encryptor.make_pads, maker(self._local.cluster, self._local.peer))
-                digest = await self._mesh.put(made.content)
-                made = replace(made, content=b"")
-                self._perform(self._core.held_pads.keep(asked.epoch, digest, made.pads))
-                log.info("made %d pads for epoch %d", len(made.pads), asked.epoch)
+                async with self._cpu_lock:
+                    batch = await asyncio.to_thread(parts.encryptor.make_pads, maker(self._local.cluster, self._local.peer))
+                digest = await self._mesh.put(batch.content)
+                batch = replace(batch, content=b"")
+                self._perform(self._core.held_pads.keep(effect.epoch, digest, batch.pads))
+                log.info("made %d pads for epoch %d", len(batch.pads), effect.epoch)
             except (VeilError, OSError) as error:
-                log.warning("no pads for epoch %d: %s", asked.epoch, error)
-                made = None
+                log.warning("no pads for epoch %d: %s", effect.epoch, error)
+                batch = None
         give_back()
-        self._perform(self._core.on_pads_made(asked.epoch, digest, made))
+        self._perform(self._core.on_pads_made(effect.epoch, digest, batch))
 
-    async def _ask(self, asked: AskPads) -> None:
-        """A node asks itself without the mesh."""
-        payload = encode(asked.question)
-        if any(member.peer == asked.peer and member.state is PeerState.ALIVE for member in self._mesh.members()):
-            self._core.own_pads.on_seen(asked.peer)
+    async def _ask(self, effect: AskPads) -> None:
+        """Asks a member whether it holds a batch. A node asks itself without the mesh."""
+        payload = encode(effect.question)
+        if any(member.peer == effect.peer and member.state is PeerState.ALIVE for member in self._mesh.members()):
+            self._core.own_pads.on_seen(effect.peer)
         try:
-            if asked.peer == self._local.peer:
-                answer = await self.serve(asked.peer, payload)
+            if effect.peer == self._local.peer:
+                answer = await self.serve(effect.peer, payload)
             else:
-                answer = await self._mesh.request(asked.peer, PADS, payload, deadline_s=ASK_S)
-            parts = self._local.prepared(asked.question.epoch)
+                answer = await self._mesh.request(effect.peer, PADS, payload, deadline_s=ASK_S)
+            parts = self._local.parts_including_next(effect.question.epoch)
             vouches = parts is not None and parts.encryptor.pads_demands
             vouched = decode(answer, PadsVouched) if vouches else PadsVouched(held=decode(answer, PadsAnswer).held)
         except VeilError as error:
-            log.debug("%s does not report whether it holds pads: %s", asked.peer.hex()[:16], error.message)
+            log.debug("%s does not report whether it holds pads: %s", effect.peer.hex()[:16], error.message)
             return
-        self._core.own_pads.on_seen(asked.peer)
+        self._core.own_pads.on_seen(effect.peer)
         if vouched.held:
-            self._perform(self._core.on_pads_held(asked.peer, Digest(asked.question.batch), vouched.voucher))
+            self._perform(self._core.on_pads_held(effect.peer, Digest(effect.question.batch), vouched.voucher))
 
-    async def _check(self, asked: CheckPads) -> None:
+    async def _check(self, effect: CheckPads) -> None:
         pads = None
-        if (parts := self._local.prepared(asked.epoch)) is not None:
+        if (parts := self._local.parts_including_next(effect.epoch)) is not None:
             try:
-                async with self._one:
-                    whose = maker(self._local.cluster, asked.maker)
-                    pads = await asyncio.to_thread(parts.encryptor.check_pads, whose, asked.content)
+                async with self._cpu_lock:
+                    maker_id = maker(self._local.cluster, effect.maker)
+                    pads = await asyncio.to_thread(parts.encryptor.check_pads, maker_id, effect.content)
             except VeilError as error:
-                log.info("pads of %s: %s", asked.maker.hex()[:16], error.message)
+                log.info("pads of %s: %s", effect.maker.hex()[:16], error.message)
         give_back()
-        self._perform(self._core.on_pads_checked(asked.maker, asked.batch, pads))
+        self._perform(self._core.on_pads_checked(effect.maker, effect.batch, pads))
 
     async def _drop(self, digest: Digest) -> None:
         try:

@@ -23,16 +23,16 @@ class _Accused:
 
 
 class PeerProbes:
-    """Says whether this node's own probes confirm the mesh's word."""
+    """Says whether this node's own probes confirm that a node is gone."""
 
     def __init__(self, local: Local) -> None:
         self.local = local
         self._watched: set[PeerId] = set()
         self._accused: dict[PeerId, _Accused] = {}
-        self._look_s = float("-inf")
+        self._next_tick_s = float("-inf")
 
     def confirm(self, peer: PeerId) -> bool:
-        """True if ``peer`` does not answer this node, or if this node decides nothing by whether it does."""
+        """True if ``peer`` does not answer this node's probes, or is not among the nodes that it probes."""
         accused = self._accused.get(peer)
         if accused is None:
             return peer not in self._watched
@@ -45,9 +45,9 @@ class PeerProbes:
     def tick(self) -> Effects:
         """Probes often until a node counts as gone, and then at the cadence of renewals."""
         now, settings = self.local.now(), self.local.settings
-        if now < self._look_s:
+        if now < self._next_tick_s:
             return []
-        self._look_s = now + settings.commit_s / PROBES_PER_PATIENCE
+        self._next_tick_s = now + settings.commit_s / PROBES_PER_PATIENCE
         members = self.local.committee()
         nodes = self.local.view.nodes().members.keys()
         self._watched = (nodes if self.local.peer in members else nodes & members) - {self.local.peer}

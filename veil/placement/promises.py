@@ -70,6 +70,6 @@ def nearest_limit(epoch: KeyEpoch, policy: ClusterPolicy, *, padded: bool, used:
     While all nodes fit into one circuit every round counts for each of them, so a candidate's limit is the whole cluster's.
     """
     limits = [DecisionLimit(epoch.max_decryptions, used, "decryptions")]
-    if (most := candidate_limit(policy, padded=padded)) is not None:
-        limits.append(DecisionLimit(most, most_of_one, "decisions with one candidate"))
+    if (per_candidate := candidate_limit(policy, padded=padded)) is not None:
+        limits.append(DecisionLimit(per_candidate, most_of_one, "decisions with one candidate"))
     return min(limits, key=lambda limit: limit.left)

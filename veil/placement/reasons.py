@@ -62,7 +62,7 @@ NOT_OWN = "NotOwn"
 NOT_PERMITTED = "NotPermitted"
 
 SPOILT = (TELEMETRY_MISSING, CIPHERTEXT_REUSED, BUDGET_EXHAUSTED)
-"""What members withhold for because of some candidates, without which the next round can be decided."""
+"""The reasons for which members blame some candidates. The next round can succeed without those."""
 
 # of a candidate that declines
 CAPACITY_SHORT = "CapacityShort"

@@ -11,28 +11,28 @@ from veil.wire.site_rules import read_refusal
 
 
 def is_refusal(exclusion: Exclusion, cluster: ClusterId) -> bool:
-    """True if the node itself signed the word in ``exclusion``: it did not accept all that the round offered it."""
-    return _reason(exclusion, cluster) != ""
+    """True if ``exclusion`` has the node's own signed answer, in which it did not accept all that it was offered."""
+    return _signed_reason(exclusion, cluster) != ""
 
 
 def lacks_room(exclusion: Exclusion, cluster: ClusterId) -> bool:
-    """True if the node itself says that it refused for want of room, or by a rule of its own.
+    """True if the node signed that it lacks room, or that a rule of its own refuses the workload.
 
-    For any other reason a coordinator can have a node decline.
+    Other reasons do not count, because a coordinator can provoke them.
     """
-    reason = _reason(exclusion, cluster)
+    reason = _signed_reason(exclusion, cluster)
     return reason == reasons.CAPACITY_SHORT or read_refusal(reason) is not None
 
 
-def _reason(exclusion: Exclusion, cluster: ClusterId) -> str:
-    """Returns the reason that the node signed; empty without such a word."""
+def _signed_reason(exclusion: Exclusion, cluster: ClusterId) -> str:
+    """Returns the reason of the node's signed refusal; empty if ``exclusion`` has none."""
     if exclusion.word is None:
         return ""
     with suppress(SignatureInvalid, WireInvalid):
-        declined = open_signed(exclusion.word, cluster, Decline, by=PeerId(exclusion.peer))
-        return declined.reason if declined.round == exclusion.round else ""
+        decline = open_signed(exclusion.word, cluster, Decline, by=PeerId(exclusion.peer))
+        return decline.reason if decline.round == exclusion.round else ""
     with suppress(SignatureInvalid, WireInvalid):
-        accepted = open_signed(exclusion.word, cluster, Accept, by=PeerId(exclusion.peer))
-        partly = accepted.round == exclusion.round and set(accepted.replicas) < set(accepted.offered)
-        return reasons.CAPACITY_SHORT if partly else ""
+        accept = open_signed(exclusion.word, cluster, Accept, by=PeerId(exclusion.peer))
+        is_partial = accept.round == exclusion.round and set(accept.replicas) < set(accept.offered)
+        return reasons.CAPACITY_SHORT if is_partial else ""
     return ""

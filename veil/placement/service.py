@@ -18,7 +18,7 @@ from veil.identity import Identity
 from veil.mesh.holders import get_from
 from veil.mesh.ports import Mesh
 from veil.placement.committee.pads import PadStore
-from veil.placement.coordinator.notes import Noted
+from veil.placement.coordinator.notes import RoundSummary
 from veil.placement.core import Core
 from veil.placement.cut_off import CutOff
 from veil.placement.effects import (
@@ -79,14 +79,16 @@ log = logging.getLogger(__name__)
 
 STILL_SHARE = 0.25
 STILL_TICK_S = 0.5
-"""The pause between two looks at timeouts grows with the time in which nothing was heard or done, by STILL_SHARE of it, up to
-STILL_TICK_S: ten looks a second cost 0.7 % of a core. A new block is nothing, and neither is a renewal."""
+"""The pause between two ticks is STILL_SHARE of the time since the last activity, up to STILL_TICK_S.
+
+Ten ticks a second cost 0.7 % of a core. New blocks and renewals do not count as activity.
+"""
 
 FAILED_TURN_MAX_S = 2.0
 """The longest pause after a turn that failed: leases are renewed in turns."""
 
 EVALUATOR_FIRST_S = 0.002
-"""How long a result waits when another evaluation is due: so long it takes to hand that one's inputs over."""
+"""How long a result waits when another evaluation is due, so that the evaluator gets its next inputs first."""
 
 EXPECT_AGAIN_S = 1.0
 """How often the messages of rounds make this node poll the chain at once, unless one of them waits for a block."""
@@ -97,7 +99,7 @@ PUSH_DEADLINE_S = 2.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Participant:
-    """Says who this node is in rounds, and what it goes by. The fields are those of :class:`veil.placement.local.Local`."""
+    """Holds this node's identity, view and settings. The fields are those of :class:`veil.placement.local.Local`."""
 
     identity: Identity
     cluster: ClusterId
@@ -159,12 +161,12 @@ class PlacementService:
             cut_off=cut_off,
             is_left_alone=cut_off.is_left_alone,
         )
-        self._stirred_s = self._local.now()
+        self._active_s = self._local.now()
         self._expected_s = float("-inf")
         self._wanted: list[WantedReplica] = []
         self._core = Core(self._local, storage.journal, capacity, reports, storage.pads, self._bindings_changed)
         self._pad_work = PadWork(mesh, self._core, self._perform)
-        self._outbox = Outbox(mesh, self._local, receive=self._hear_itself, spawn=self._spawn)
+        self._outbox = Outbox(mesh, self._local, receive=self._receive_own, spawn=self._spawn)
         self._statuses = StatusBatches(mesh, self._core, self._perform, self._spawn)
         self._view_moved = True
         self._woken = asyncio.Event()
@@ -186,7 +188,7 @@ class PlacementService:
         self._mesh.serve(PROBE, self._serve_probe)
         self._mesh.serve(PADS, self._pad_work.serve)
         self._unsubscribe = self._local.view.subscribe(self._view_changed)
-        self._spawn(self._turn())
+        self._spawn(self._run_ticks())
 
     async def close(self) -> None:
         """Stops all tasks. What is bound stays so."""
@@ -215,14 +217,14 @@ class PlacementService:
         self._view_changed()
 
     def set_wanted(self, wanted: list[WantedReplica], ending: Collection[ReplicaKey] = ()) -> None:
-        """Takes all replicas with an Instance object here, of the shards coordinated here.
+        """Sets the replicas that have an Instance object here, in the shards that this node coordinates.
 
         ``ending`` are those whose objects wait until nothing of them runs any more. It is level-triggered.
         """
         self._core.coordinator.set_wanted(wanted, ending)
         if wanted != self._wanted:
             self._wanted = wanted
-            self._stir()
+            self._note_activity()
         self._woken.set()
 
     def bindings(self) -> list[Binding]:
@@ -240,12 +242,12 @@ class PlacementService:
         """Notes that nothing of a replica runs here any more."""
         self._perform(self._core.release(key))
 
-    def is_outlived(self, of: ObjectId) -> bool:
+    def is_outlived(self, object_id: ObjectId) -> bool:
         """True if this node's replicas of the workload belong to a deleted namespace of the same name."""
-        return self._core.candidate.lives.is_outlived(of)
+        return self._core.candidate.lives.is_outlived(object_id)
 
     def end_outlived(self) -> None:
-        """Ends those replicas. The view must have caught up with the chain."""
+        """Ends the replicas that belong to deleted namespaces. The view must have caught up with the chain."""
         self._perform(self._core.holdings.give_up(DELETED, self.is_outlived))
 
     def end_unlisted(self) -> None:
@@ -255,18 +257,18 @@ class PlacementService:
             self._perform(self._core.holdings.give_up(EVICTED, lambda workload: not is_listed(view, own.peer, workload)))
 
     def give_up(self) -> None:
-        """Ends everything here: this node is no member any more. Level-triggered."""
+        """Ends all replicas here, because this node is no longer a member. Level-triggered."""
         self._perform(self._core.holdings.give_up())
 
     def status_changed(self, key: ReplicaKey, status: InstanceStatus) -> None:
-        """Takes what the agent says of a replica; it goes out with the next renewal."""
+        """Records the agent's status of a replica, which the next renewal carries."""
         self._core.status_changed(key, status)
         for callback in self._status_callbacks:
             callback()
-        self._stir()
+        self._note_activity()
 
     def set_details(self, details: Callable[[ReplicaKey], StatusDetails]) -> None:
-        """Has the records for home nodes carry what ``details`` returns."""
+        """Sets the source of the details in status records for home nodes."""
         self._core.renewals.details = details
 
     def admit(self, sender: PeerId, record: StatusRecord) -> Holder | None:
@@ -296,7 +298,7 @@ class PlacementService:
         """Has other nodes take over exactly these of the bound replicas; they run until then. Level-triggered."""
         if keys != self._core.renewals.moving:
             self._core.renewals.move(keys)
-            self._stir()
+            self._note_activity()
 
     def evict(self, key: ReplicaKey, *, at_once: bool) -> None:
         """Ends a replica here, with its grace period unless ``at_once``. Other nodes take it; this one does not for an hour."""
@@ -306,7 +308,7 @@ class PlacementService:
         """Shows the tenants of exactly these replicas when this node ends them (Unix seconds), and why. Level-triggered."""
         if notices != self._core.renewals.notices:
             self._core.renewals.give_notice(notices)
-            self._stir()
+            self._note_activity()
 
     def reclaim(self, key: ReplicaKey) -> None:
         """Ends a replica of :meth:`bindings` with its grace period. Unlike after :meth:`evict`, it may return at any time."""
@@ -314,7 +316,7 @@ class PlacementService:
 
     def kept_places(self) -> list[tuple[ObjectId, Figures]]:
         """Returns the room that is kept for successors, with their workloads."""
-        return self._core.candidate.vacancies.kept()
+        return self._core.candidate.vacancies.kept_places()
 
     @property
     def at_once(self) -> frozenset[ReplicaKey]:
@@ -325,12 +327,12 @@ class PlacementService:
         """Returns why a replica that is to move has not moved: a condition's reason, or empty."""
         return self._core.holdings.hindrance(key)
 
-    def said(self, key: ReplicaKey) -> InstanceStatus | None:
-        """Returns what the agent last said of a replica."""
+    def status_of(self, key: ReplicaKey) -> InstanceStatus | None:
+        """Returns the agent's last status of a replica."""
         return self._core.renewals.status_of(key)
 
     def holds_lease(self, peer: PeerId) -> bool:
-        """True if ``peer`` was heard to hold something, and has not been silent long enough to be counted off."""
+        """True if ``peer`` holds a replica whose lease has not expired."""
         return self._core.leases.holds(peer)
 
     def coordinates(self, object_id: ObjectId) -> bool:
@@ -341,22 +343,22 @@ class PlacementService:
         """Returns the nodes that may act for the object's shard now, in their order."""
         return self._local.ranking.coordinators(shard_of(object_id), self._local.ranking.term())
 
-    def rounds_of(self, object_id: ObjectId) -> list[Noted]:
+    def rounds_of(self, object_id: ObjectId) -> list[RoundSummary]:
         """Returns the workload's rounds that this node coordinated of late, also those that placed nothing; the oldest first."""
-        return self._core.coordinator.notes.of(object_id)
+        return self._core.coordinator.notes.rounds_of(object_id)
 
-    def placed(self, key: ReplicaKey) -> AnyBound | None:
+    def placement_of(self, key: ReplicaKey) -> AnyBound | None:
         """Returns the placement of a replica whose holder this node hears."""
         lease = self._core.leases.get(key)
         return lease.bound if lease is not None and lease.renewed else None
 
     def tell_coordinator(self, message: OfferedPlaces | PoolWanted) -> None:
-        """Sends a home node's word to the coordinator of the workload that it is about."""
+        """Sends a home node's message to the acting coordinator of its workload."""
         coordinators = self._local.acting_for(shard_of(ObjectId(message.object_id)))
         self._perform([self._local.send(peer, message) for peer in coordinators])
 
     def follow_queue(self, callback: Callable[[ReplicaKey, bool], None]) -> None:
-        """Has ``callback`` told of each replica that is shown to wait, and whether other rounds are ahead of its own."""
+        """Sets the callback that gets each waiting replica, and whether other rounds are ahead of its own."""
         self._core.statuses.on_waiting = callback
 
     def subscribe_bindings(self, callback: Callable[[], None]) -> None:
@@ -364,7 +366,7 @@ class PlacementService:
         self._binding_callbacks.append(callback)
 
     def subscribe_statuses(self, callback: Callable[[], None]) -> None:
-        """Has ``callback`` called after every change of :meth:`said`."""
+        """Has ``callback`` called after every change of :meth:`status_of`."""
         self._status_callbacks.append(callback)
 
     def subscribe_coordination(self, callback: Callable[[], None]) -> None:
@@ -382,8 +384,8 @@ class PlacementService:
         self._view_moved = True
         self._woken.set()
 
-    async def _turn(self) -> None:
-        """Lets time pass: at every tick, and at once when something has changed."""
+    async def _run_ticks(self) -> None:
+        """Advances the roles at every tick, and at once when something has changed."""
         backoff = Backoff(most_s=FAILED_TURN_MAX_S)
         while True:
             try:
@@ -406,26 +408,26 @@ class PlacementService:
                 await asyncio.sleep(pause_s)
 
     def _look_again(self, *, view_changed: bool) -> None:
-        """Performs what the sound roles ask for, and then raises the first fault of another."""
+        """Advances all roles and performs their effects. Only then does it raise the first error of a role."""
         faults: list[Exception] = []
         if self._local.standby.stands:
             self._transcripts.prolong()
         if effects := self._core.look_again(view_changed=view_changed, faults=faults):
             self._perform(effects)
-        self._tell_coordination()
+        self._notify_coordination()
         if faults:
             raise faults[0]
 
-    def _stir(self) -> None:
-        """Looks now, and often for a while, because there is something to do."""
-        self._stirred_s = self._local.now()
+    def _note_activity(self) -> None:
+        """Ticks now, and often for a while, because there is something to do."""
+        self._active_s = self._local.now()
         self._woken.set()
 
     def _pause_s(self) -> float:
-        still_s = self._local.now() - self._stirred_s
-        return max(self._local.settings.tick_s, min(STILL_SHARE * still_s, STILL_TICK_S))
+        idle_s = self._local.now() - self._active_s
+        return max(self._local.settings.tick_s, min(STILL_SHARE * idle_s, STILL_TICK_S))
 
-    def _tell_coordination(self) -> None:
+    def _notify_coordination(self) -> None:
         acting = self._core.coordinator.shards.acting()
         if acting != self._acting:
             log.info("coordinating shards %s", ", ".join(str(shard) for shard in acting) or "none")
@@ -433,38 +435,38 @@ class PlacementService:
             for callback in self._coordination_callbacks:
                 callback()
 
-    def _hear(self, protocol: str, peer: PeerId, payloads: Sequence[bytes]) -> None:
+    def _receive(self, protocol: str, peer: PeerId, payloads: Sequence[bytes]) -> None:
         if protocol == PENDING:
             for payload in payloads:
                 self._core.receive_pending(peer, payload)
             return
-        self._stirred_s = self._local.now()
+        self._active_s = self._local.now()
         self._perform(self._core.receive_all(peer, payloads))
         if self._core.waits_for_chain or self._local.now() >= self._expected_s + EXPECT_AGAIN_S:
             self._expected_s = self._local.now()
             self._chain.expect("a round is under way")
 
-    def _hear_itself(self, protocol: str, messages: Sequence[Signed]) -> None:
-        self._hear(protocol, self._local.peer, [encode(signed) for signed in messages])
+    def _receive_own(self, protocol: str, messages: Sequence[Signed]) -> None:
+        self._receive(protocol, self._local.peer, [encode(signed) for signed in messages])
 
     async def _serve_one(self, protocol: str, peer: PeerId, payload: bytes) -> bytes:
-        self._hear(protocol, peer, [payload])
+        self._receive(protocol, peer, [payload])
         return b""
 
     async def _serve_bundle(self, protocol: str, peer: PeerId, payload: bytes) -> bytes:
-        self._hear(protocol, peer, [encode(signed) for signed in decode(payload, MessageBundle).messages])
+        self._receive(protocol, peer, [encode(signed) for signed in decode(payload, MessageBundle).messages])
         return b""
 
     async def _serve_holdings(self, peer: PeerId, payload: bytes) -> bytes:
-        return encode(self._core.holdings.told(peer, decode(payload, HoldingsQuestion).shards))
+        return encode(self._core.holdings.answer_roll_call(peer, decode(payload, HoldingsQuestion).shards))
 
     async def _serve_holder(self, peer: PeerId, payload: bytes) -> bytes:
         holding = decode_one_of(payload, Holding, EndorsedHolding)
-        heard, effects = self._core.on_holding(peer, holding)
+        answer, effects = self._core.on_holding(peer, holding)
         self._perform(effects)
         if holding.added and self._core.holders.waits_for_chain:
             self._chain.expect("a winner waits for its endorsement")
-        return encode(heard)
+        return encode(answer)
 
     async def _serve_probe(self, peer: PeerId, payload: bytes) -> bytes:
         self._core.holdings.announcements.on_probe(peer)
@@ -478,7 +480,7 @@ class PlacementService:
             return
         for effect in effects:
             if not isinstance(effect, SendStatus | AnnounceHolding | ProbePeer):
-                self._stirred_s = self._local.now()
+                self._active_s = self._local.now()
             match effect:
                 case Send():
                     self._outbox.add(effect)
@@ -522,10 +524,10 @@ class PlacementService:
             log.critical("placement: %s", error, exc_info=error)
 
     async def _ask_holdings(self, effect: AskHoldings) -> None:
-        """A node asks itself without the mesh."""
+        """Asks a node which replicas it holds. A node asks itself without the mesh."""
         try:
             if effect.peer == self._local.peer:
-                answer = self._core.holdings.told(effect.peer, effect.question.shards)
+                answer = self._core.holdings.answer_roll_call(effect.peer, effect.question.shards)
             else:
                 payload = await self._mesh.request(effect.peer, HOLDINGS, encode(effect.question), deadline_s=ATTEMPT_S)
                 forms: tuple[type[HoldingsAnswer | HeldRecords], ...] = (HoldingsAnswer, HeldRecords)
@@ -550,42 +552,42 @@ class PlacementService:
         except VeilError as error:
             log.debug("%s does not answer a probe: %s", peer.hex()[:16], error.message)
 
-    async def _evaluate(self, asked: Evaluate) -> None:
-        """The evaluator does not stand still while a result is checked, journalled and decrypted."""
+    async def _evaluate(self, effect: Evaluate) -> None:
+        """Runs an evaluation. The next one starts before this result is checked, journalled and decrypted."""
         result = None
         try:
-            result = await self._result_of(asked)
+            result = await self._result_of(effect)
         finally:
-            following = self._core.on_evaluator_free(asked.round)
-            self._perform(following)
-        if following:
+            next_effects = self._core.on_evaluator_free(effect.round)
+            self._perform(next_effects)
+        if next_effects:
             await asyncio.sleep(EVALUATOR_FIRST_S)
-        self._perform(self._core.on_evaluated(asked.round, result))
+        self._perform(self._core.on_evaluated(effect.round, result))
 
-    async def _result_of(self, asked: Evaluate) -> bytes | None:
+    async def _result_of(self, effect: Evaluate) -> bytes | None:
         """Returns the evaluation's result; None when it cannot be had."""
-        parts = self._local.parts_of(asked.epoch)
+        parts = self._local.parts_of(effect.epoch)
         if parts is None or parts.evaluator is None:
             return None
         try:
-            evaluation = await parts.evaluator.evaluate(asked.circuit, asked.demand, asked.telemetry)
+            evaluation = await parts.evaluator.evaluate(effect.circuit, effect.demand, effect.telemetry)
         except VeilError as error:
-            log.warning("round %s was not evaluated: %s", asked.round.hex()[:8], error.message)
+            log.warning("round %s was not evaluated: %s", effect.round.hex()[:8], error.message)
             return None
         except asyncio.CancelledError:
             if self._closed:
                 raise
-            log.warning("round %s was not evaluated: its evaluator was closed", asked.round.hex()[:8])
+            log.warning("round %s was not evaluated: its evaluator was closed", effect.round.hex()[:8])
             return None
-        log.info("round %s evaluated in %.2f s", asked.round.hex()[:8], evaluation.wall_s)
+        log.info("round %s evaluated in %.2f s", effect.round.hex()[:8], evaluation.wall_s)
         return evaluation.result
 
-    async def _fetch(self, asked: FetchContent) -> None:
-        digest, holders, content = asked.digest, list(asked.holders), None
+    async def _fetch(self, effect: FetchContent) -> None:
+        digest, holders, content = effect.digest, list(effect.holders), None
         try:
-            if asked.workload:
-                holders += [*self._local.view.homes(ObjectId(asked.workload)), *sorted(self._local.committee())]
-            content = await get_from(self._mesh, digest, holders, deadline_s=FETCH_DEADLINE_S, size_bytes=asked.size_bytes)
+            if effect.workload:
+                holders += [*self._local.view.homes(ObjectId(effect.workload)), *sorted(self._local.committee())]
+            content = await get_from(self._mesh, digest, holders, deadline_s=FETCH_DEADLINE_S, size_bytes=effect.size_bytes)
         except (VeilError, OSError) as error:
             log.info("content %s: %s", digest.hex()[:16], error)
             await asyncio.sleep(REFETCH_S)
@@ -620,7 +622,7 @@ class PlacementService:
             self._perform(self._core.on_append(effect.shard, effect.sequence, outcome))
 
     async def _take_turn(self, shard: Shard) -> None:
-        """A registry that has no turns yet refuses: then it stays a race."""
+        """Asks the registry for an exclusive turn to append. An older registry refuses, and coordinators then keep racing."""
         at_s = 0
         try:
             at_s = await self._chain.take_turn(shard)
@@ -631,7 +633,7 @@ class PlacementService:
         self._perform(self._core.on_turn(shard, at_s))
 
     def _keep(self, effect: Keep | KeepLeaf | KeepTakeover) -> None:
-        """A transcript that cannot be kept costs an audit and holds no round up."""
+        """Stores evidence for audits. A failure is only logged, so that it delays no round."""
         try:
             if isinstance(effect, Keep):
                 self._transcripts.keep(effect.round, effect.role, effect.transcript)

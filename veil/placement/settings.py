@@ -1,8 +1,8 @@
 """Holds the figures of placement, in named presets: each with its reason.
 
-The relations between them matter more than the figures. A reservation ends before anybody who waits a lease can have given
-the replica to another node (``reserve_s + 2 * renew_s <= lease_s``, checked here), so that "listen for one lease" is enough
-to hear of every binding, also of one whose coordinator died right after its append.
+The relations between them matter more than the figures. A reservation ends before a coordinator that waits a lease can have given
+the replica to another node (``reserve_s + 2 * renew_s <= lease_s``, checked here), so that "listen for one lease" is enough to
+hear of every binding, also of one whose coordinator died right after its append.
 """
 
 from dataclasses import dataclass
@@ -52,10 +52,10 @@ Its reservation is over after one, and it says so when asked.
 """
 
 CLOCKS_APART_MAX_S = 60
-"""How far a coordinator's clock may be ahead: a round that would end later than that allows is none."""
+"""How far a coordinator's clock may be ahead. A round that would end later than that allows is refused."""
 
 ANSWER_MAX_S = 2.0
-"""A renewal that was not answered by then is over; so an answer is of one that was sent no longer ago."""
+"""How long a renewal waits for its answer. So every answer belongs to a renewal that is at most this old."""
 
 SILENT_LEASES = 3
 """How many leases may pass without a renewal before a node that SWIM holds alive is given up.
@@ -93,7 +93,7 @@ class PlacementSettings:
     offer_s: float
     """How long a coordinator waits for an answer to an offer: the sealed part by digest, key shares, one reservation."""
     round_s: float
-    """After this nobody acts on a round's messages any more: the sum of the above with one repetition."""
+    """How long nodes act on a round's messages: the sum of the times above, with one repetition."""
     countersign_s: float
     """How long to wait for a second coordinator's signature (state channel; one message each way) before a leaf goes to the
     log.
@@ -118,7 +118,10 @@ class PlacementSettings:
     cover_tick_s: float = 60.0
     """How often a node sends unused telemetry of the same size, so that traffic does not say who is eligible; 0 for none."""
     renew_on_change: bool = False
-    """True if a changed status is told at once. It shows when something happens, so only where nobody else watches."""
+    """True if a changed status is sent at once.
+
+    That shows observers when something happens, so it suits only private networks.
+    """
     finality: str = "finalized"
     """How deep a leaf must be before its instance starts."""
 
@@ -192,4 +195,4 @@ LAN = PlacementSettings(
 """The preset for machines in one region and a public chain: half a minute of silence before anything is placed twice."""
 
 PRESETS = {"dev": DEV, "lan": LAN, "wan": LAN}
-"""Rounds count in seconds, within which a message crosses the earth: only who is alive is judged more slowly there."""
+"""``wan`` uses the LAN figures, because a message crosses the earth within a round's seconds. Only SWIM is slower there."""

@@ -26,26 +26,28 @@ class SilentMembers:
     """Holds the members that were found silent, each with its round; the oldest is forgotten."""
 
     def __init__(self) -> None:
-        self._found: OrderedDict[tuple[bytes, PeerId], None] = OrderedDict()
+        self._silent: OrderedDict[tuple[bytes, PeerId], None] = OrderedDict()
         self._last: PeerId | None = None
 
     def has(self, round: bytes, member: PeerId) -> bool:
-        return (round, member) in self._found
+        return (round, member) in self._silent
 
     def was_last(self, member: PeerId) -> bool:
         """True if ``member`` is the one that was found silent last, and no round has had its answer since."""
         return member == self._last
 
-    def answered(self, member: PeerId) -> None:
+    def note_answer(self, member: PeerId) -> None:
         self._last = None if member == self._last else self._last
 
-    def take(self, cluster: ClusterId, epoch: KeyEpoch, said: Silent, statements: Sequence[Signed]) -> bool:
-        """Notes ``said`` and returns True, if enough members of ``epoch`` signed it. Raises SignatureInvalid, WireInvalid."""
-        signers = {one.signer for one in statements if open_signed(one, cluster, Silent) == said}.intersection(epoch.committee)
-        if said.epoch != epoch.epoch or said.member > len(epoch.committee) or len(signers) < epoch.threshold:
+    def record(self, cluster: ClusterId, epoch: KeyEpoch, statement: Silent, statements: Sequence[Signed]) -> bool:
+        """Records a member as silent and returns True, if a quorum signed ``statement``. Raises SignatureInvalid, WireInvalid."""
+        signers = {signed.signer for signed in statements if open_signed(signed, cluster, Silent) == statement}.intersection(
+            epoch.committee
+        )
+        if statement.epoch != epoch.epoch or statement.member > len(epoch.committee) or len(signers) < epoch.threshold:
             return False
-        self._last = PeerId(epoch.committee[said.member - 1])
-        self._found[said.round, self._last] = None
-        while len(self._found) > SILENCES_REMEMBERED_MAX:
-            self._found.popitem(last=False)
+        self._last = PeerId(epoch.committee[statement.member - 1])
+        self._silent[statement.round, self._last] = None
+        while len(self._silent) > SILENCES_REMEMBERED_MAX:
+            self._silent.popitem(last=False)
         return True

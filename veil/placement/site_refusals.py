@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from veil.placement.local import Local
 from veil.placement.rules.company import strangers_of
-from veil.placement.rules.eligibility import Anchored, eligible, selected
+from veil.placement.rules.eligibility import AnchoredWorkload, eligible_nodes, selected_nodes
 from veil.types import Generation, ObjectId, PeerId
 from veil.wire.placement.rounds import Open
 from veil.wire.site_rules import UNNAMED, SiteRefusal, SiteRule, message_of, read_refusal
@@ -19,10 +19,11 @@ KEPT_ROUNDS = 3
 """For how many lengths of a round a refusal counts: one that the node remembers it, and two for the attempt that follows."""
 
 CHECK_PAUSES = (1, 4, 16)
-"""After so many of the shortest pauses a node that is still checking its rules is asked again, whatever the replica owes."""
+"""The pauses, in units of ``backoff_min_s``, after which a node that still checks its rules is asked again, even without credit.
+"""
 
 CHECKS_KEPT_PAUSES = 24
-"""A node brings about those attempts once in so many of the longest pauses, because each costs decisions."""
+"""A node gets those early attempts once in this many ``waiting_max_s``, because each costs decisions."""
 
 _Template = tuple[ObjectId, Generation]
 
@@ -38,57 +39,59 @@ class SiteRefusals:
 
     def __init__(self, local: Local) -> None:
         self.local = local
-        self._heard: dict[tuple[_Template, PeerId], _HeardRefusal] = {}
+        self._refusals: dict[tuple[_Template, PeerId], _HeardRefusal] = {}
         self._asked_again_s: dict[tuple[_Template, PeerId], list[float]] = {}
         """When a node's pending check has brought an attempt forward."""
 
-    def answered(self, opened: Open, peer: PeerId, reason: str = "") -> None:
+    def note_answer(self, opened: Open, peer: PeerId, reason: str = "") -> None:
         """Notes a node's answer to an offer; ``reason`` is empty for an acceptance."""
         now, settings = self.local.now(), self.local.settings
         template = ObjectId(opened.object_id), Generation(opened.generation)
-        self._heard = {key: one for key, one in self._heard.items() if now < one.until_s and key != (template, peer)}
+        self._refusals = {
+            key: record for key, record in self._refusals.items() if now < record.until_s and key != (template, peer)
+        }
         if (refusal := read_refusal(reason)) is not None and peer in opened.candidates:
-            self._heard[template, peer] = _HeardRefusal(refusal, now + KEPT_ROUNDS * settings.round_s)
+            self._refusals[template, peer] = _HeardRefusal(refusal, now + KEPT_ROUNDS * settings.round_s)
 
     def next_check_s(self, object_id: ObjectId, generation: Generation) -> float:
         """Returns when to ask the nodes again that are still checking the template, and counts that; infinity if none is."""
         now, settings, due_s = self.local.now(), self.local.settings, float("inf")
         oldest_s = now - CHECKS_KEPT_PAUSES * settings.waiting_max_s
         self._asked_again_s = {key: times for key, times in self._asked_again_s.items() if times[0] > oldest_s}
-        for key, heard in self._heard.items():
+        for key, record in self._refusals.items():
             is_checking = (
-                key[0] == (object_id, generation) and heard.refusal.rule is SiteRule.RULES_PENDING and now < heard.until_s
+                key[0] == (object_id, generation) and record.refusal.rule is SiteRule.RULES_PENDING and now < record.until_s
             )
             if is_checking and len(times := self._asked_again_s.setdefault(key, [])) < len(CHECK_PAUSES):
                 due_s = min(due_s, now + CHECK_PAUSES[len(times)] * settings.backoff_min_s)
                 times.append(now)
         return due_s
 
-    def told(self, found: Anchored, replica: int) -> tuple[str, str] | None:
+    def explain(self, workload: AnchoredWorkload, replica: int) -> tuple[str, str] | None:
         """Returns the reason and the message for a replica that has found no node; None if no node's rules stand in its way.
 
         A node that refuses was marked, and so has room. It is named only if it may be asked alone.
         """
-        view, place = self.local.view, found.envelope.steering.place(replica)
-        able, strangers = eligible(view, found.envelope), strangers_of(view, found.object_id)
+        view, place = self.local.view, workload.envelope.steering.place(replica)
+        eligible_peers, strangers = eligible_nodes(view, workload.envelope), strangers_of(view, workload.object_id)
         names = {row.peer: row.name for row in view.nodes() if not place or is_at(place, row.peer)}
-        unapproved = (selected(view, found.envelope) - able) & names.keys()
+        unapproved = (selected_nodes(view, workload.envelope) - eligible_peers) & names.keys()
         refusals = {(names[peer], SiteRefusal(SiteRule.OWNER_NOT_APPROVED)) for peer in unapproved}
-        for peer in able & names.keys():
-            heard = self._heard.get(((found.object_id, found.generation), peer))
-            if heard is not None and self.local.now() < heard.until_s:
-                refusals.add((UNNAMED if peer in strangers else names[peer], heard.refusal))
-        ordered = sorted(refusals, key=lambda one: (list(SiteRule).index(one[1].rule), one[0], one[1].reason))
-        if found.envelope.trial:  # its count is not final while a node still checks
-            ordered.sort(key=lambda one: one[1].rule is not SiteRule.RULES_PENDING)
+        for peer in eligible_peers & names.keys():
+            record = self._refusals.get(((workload.object_id, workload.generation), peer))
+            if record is not None and self.local.now() < record.until_s:
+                refusals.add((UNNAMED if peer in strangers else names[peer], record.refusal))
+        ordered = sorted(refusals, key=lambda pair: (list(SiteRule).index(pair[1].rule), pair[0], pair[1].reason))
+        if workload.envelope.trial:  # its count is not final while a node still checks
+            ordered.sort(key=lambda pair: pair[1].rule is not SiteRule.RULES_PENDING)
         return (ordered[0][1].rule.value, message_of(ordered)) if ordered else None
 
-    def setting(self, found: Anchored) -> frozenset[tuple[PeerId, tuple[int, ...]]]:
-        """Returns what changes when a site changes the rules of one of the workload's datasets."""
-        wanted = found.envelope.datasets
-        sites = selected(self.local.view, found.envelope) if wanted else set()
-        return frozenset((peer, self._revisions(peer, wanted)) for peer in sites)
+    def rule_revisions(self, workload: AnchoredWorkload) -> frozenset[tuple[PeerId, tuple[int, ...]]]:
+        """Returns the sites' revisions of their rules for the workload's datasets, so that a caller can detect a change."""
+        datasets = workload.envelope.datasets
+        sites = selected_nodes(self.local.view, workload.envelope) if datasets else set()
+        return frozenset((peer, self._revisions(peer, datasets)) for peer in sites)
 
     def _revisions(self, peer: PeerId, digests: tuple[bytes, ...]) -> tuple[int, ...]:
         info = next((row.info for row in self.local.view.nodes() if row.peer == peer), None)
-        return tuple(one.revision for one in (info.offers.datasets if info else ()) if one.digest in digests)
+        return tuple(dataset.revision for dataset in (info.offers.datasets if info else ()) if dataset.digest in digests)

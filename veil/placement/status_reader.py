@@ -24,7 +24,7 @@ _ENDS = ("Succeeded", "Failed")
 
 
 class StatusReader:
-    """Is the one way by which another node's word about a replica gets into this node."""
+    """Reads status records. They are the only way in which other nodes' reports on replicas enter this node."""
 
     def __init__(self, coordinator: Coordinator, room: RoomNews, trials: TrialAnswers, reports: ReportPort) -> None:
         self.local = coordinator.local
@@ -50,7 +50,7 @@ class StatusReader:
         return StatusAck(is_kept=counts and not is_late and self.inbox.keep(sender, record), reply=reply)
 
     def show(self, waiting: Show) -> None:
-        """Shows why a replica waits, by the word of this node's coordinator or of another."""
+        """Shows why a replica waits, as reported by this node's coordinator or by another."""
         self.on_waiting(waiting.key, waiting.is_queued)
         self._reports.report(*waiting.key, waiting.status)
 
@@ -80,7 +80,10 @@ class StatusReader:
         return self._coordinator.on_renew(sender, renew)
 
     def _show_held(self, sender: PeerId, renew: Renew, record: StatusRecord) -> bool:
-        """True if the gate admits the sender. A retired replica is not shown, or its Instance object would come back."""
+        """Shows a holder's status, and returns True if the gate admits the sender.
+
+        A retired replica is not shown, or its Instance object would come back.
+        """
         key, lease = key_of(renew.bound.leaf), self._leases.get(key_of(renew.bound.leaf))
         is_retired = self._leases.is_retired(key) and self._coordinator.shards.is_acting(shard_of(key.object_id))
         claim = ReplicaClaim(renew.bound, record.endorsements)
@@ -94,16 +97,19 @@ class StatusReader:
         if holder is not None and not is_retired:
             if lease is not None and lease.bound.leaf == claim.leaf and lease.bound != claim.bound:
                 holder = replace(holder, bound=lease.bound)  # an append of its leaf that the holder has not seen yet
-            self._reports.report_held(holder, self._leases.shown(renew), record.details)
+            self._reports.report_held(holder, self._leases.status_to_show(renew), record.details)
         return holder is not None
 
     def _show_waiting(self, sender: PeerId, pending: PendingReason, *, is_queued: bool) -> bool:
-        """True if the sender may say that. A coordinator cannot call a replica running, and ends only one that runs once."""
+        """Shows a coordinator's report on a replica without a holder, and returns False if the sender may not make it.
+
+        A coordinator cannot call a replica running, and ends only one that runs once.
+        """
         key, status = key_of(pending), pending.status
         is_possible = status.phase == "Pending" or (status.phase in _ENDS and runs_once(self.local.view, key.object_id))
         if status.ready or not is_possible or not self.local.ranking.is_coordinator_of(sender, key.object_id):
             return False
-        is_held = self._leases.get(key) is not None or self.gate.answers(key)
+        is_held = self._leases.get(key) is not None or self.gate.has_live_holder(key)
         is_held = is_held or (status.phase in _ENDS and self.gate.awaits_holder(key))
         if not is_held and not self._trials.has(key.object_id, key.generation):
             self.show(Show(key, status, is_queued))

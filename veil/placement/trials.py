@@ -10,7 +10,7 @@ from veil.placement import reasons
 from veil.placement.effects import Effects, Send
 from veil.placement.local import Local
 from veil.placement.ports import ReportPort
-from veil.placement.rules.eligibility import anchored
+from veil.placement.rules.eligibility import find_workload
 from veil.placement.rules.ranking import shard_of
 from veil.types import Generation, ObjectId, PeerId
 from veil.wire.placement.groups import TrialAnswer
@@ -21,7 +21,7 @@ REPEATS_PER_LEASE = 4
 
 
 @dataclass(slots=True)
-class _Known:
+class _AnswerRecord:
     """Holds an answer, and when it is repeated next (monotonic)."""
 
     answer: TrialAnswer
@@ -34,56 +34,56 @@ class TrialAnswers:
     def __init__(self, local: Local, reports: ReportPort) -> None:
         self.local = local
         self._reports = reports
-        self._known: dict[tuple[ObjectId, Generation], _Known] = {}
+        self._answers: dict[tuple[ObjectId, Generation], _AnswerRecord] = {}
 
     def has(self, object_id: ObjectId, generation: Generation) -> bool:
         """True if the trial is answered."""
-        return (object_id, generation) in self._known
+        return (object_id, generation) in self._answers
 
-    def give(self, answer: TrialAnswer) -> Effects:
-        """Takes the answer that this node has found as coordinator, and sends it."""
-        self._known.setdefault(_template_of(answer), _Known(answer, self.local.now()))
+    def publish(self, answer: TrialAnswer) -> Effects:
+        """Records the answer that this node has found as coordinator, and sends it."""
+        self._answers.setdefault(_template_of(answer), _AnswerRecord(answer, self.local.now()))
         return self.tick()
 
     def on_answer(self, sender: PeerId, answer: TrialAnswer) -> Effects:
-        """Takes the answer from another of the trial's coordinators and home nodes."""
-        parties, of = self._parties(answer), _template_of(answer)
-        if of not in self._known and sender in parties and self.local.peer in parties:
-            self._known[of] = _Known(answer, self.local.now() + self.local.settings.renew_s)
+        """Records an answer from another coordinator or home node of the trial."""
+        parties, template = self._parties(answer), _template_of(answer)
+        if template not in self._answers and sender in parties and self.local.peer in parties:
+            self._answers[template] = _AnswerRecord(answer, self.local.now() + self.local.settings.renew_s)
             self._show(answer)
         return []
 
     def tick(self) -> Effects:
-        """Repeats the answers that are due, and forgets those of trials that are gone or no affair of this node any more."""
+        """Repeats the answers that are due, and forgets those of trials that are gone or no longer concern this node."""
         now, effects = self.local.now(), Effects()
-        for of, known in [(of, known) for of, known in self._known.items() if now >= known.due_s]:
-            known.due_s = now + self.local.settings.lease_s / REPEATS_PER_LEASE
-            parties, signed = self._parties(known.answer), self.local.sign(known.answer)
+        for template, record in [(template, record) for template, record in self._answers.items() if now >= record.due_s]:
+            record.due_s = now + self.local.settings.lease_s / REPEATS_PER_LEASE
+            parties, signed = self._parties(record.answer), self.local.sign(record.answer)
             effects += [Send(peer, signed) for peer in parties if peer != self.local.peer]
             if self.local.peer in parties:
-                self._show(known.answer)
+                self._show(record.answer)
             else:
-                del self._known[of]
+                del self._answers[template]
         return effects
 
     def _parties(self, answer: TrialAnswer) -> list[PeerId]:
         """Returns the nodes that are to know the answer; none if the chain has no such trial, or asks for more replicas."""
         object_id, generation = _template_of(answer)
-        found, ranking = anchored(self.local.view, object_id), self.local.ranking
-        if found is None or found.generation != generation or not found.envelope.trial:
+        workload, ranking = find_workload(self.local.view, object_id), self.local.ranking
+        if workload is None or workload.generation != generation or not workload.envelope.trial:
             return []
-        if found.envelope.replicas > answer.replicas:
+        if workload.envelope.replicas > answer.replicas:
             return []
         coordinators = ranking.coordinators(shard_of(object_id), ranking.term())
         return list(dict.fromkeys([*coordinators, *self.local.view.homes(object_id)]))
 
     def _show(self, answer: TrialAnswer) -> None:
         """Shows the answer as the state of all replicas in one step; :mod:`veil.rollout.trial` reads it from there."""
-        why = f"{answer.reason}: {answer.message}"[:REASON_MAX_CHARS]
-        found = InstanceStatus(phase="Pending", reason=reasons.PLACE_FOUND, observed_s=answer.at_s)
-        lacking = InstanceStatus(phase="Pending", reason=reasons.NO_PLACE_FOUND, message=why, observed_s=answer.at_s)
+        message = f"{answer.reason}: {answer.message}"[:REASON_MAX_CHARS]
+        has_place = InstanceStatus(phase="Pending", reason=reasons.PLACE_FOUND, observed_s=answer.at_s)
+        has_no_place = InstanceStatus(phase="Pending", reason=reasons.NO_PLACE_FOUND, message=message, observed_s=answer.at_s)
         for replica in range(answer.replicas):
-            self._reports.report(*_template_of(answer), replica, found if replica < answer.places else lacking)
+            self._reports.report(*_template_of(answer), replica, has_place if replica < answer.places else has_no_place)
 
 
 def _template_of(answer: TrialAnswer) -> tuple[ObjectId, Generation]:

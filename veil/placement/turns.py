@@ -12,29 +12,29 @@ SERVED_REMEMBERED_MAX = 4096
 
 
 class Turns(Generic[K]):
-    """Counts services, not time: an asker that asks for nothing saves up nothing but the next turn."""
+    """Orders askers by when each was last served. An idle asker gains only the next turn, however long it was idle."""
 
     def __init__(self) -> None:
         self._served: OrderedDict[K, int] = OrderedDict()
         self._count = 0
 
-    def take(self, who: K) -> None:
-        """Notes that ``who`` is served now."""
+    def take(self, asker: K) -> None:
+        """Notes that ``asker`` is served now."""
         self._count += 1
-        self._served[who] = self._count
-        self._served.move_to_end(who)
+        self._served[asker] = self._count
+        self._served.move_to_end(asker)
         if len(self._served) > SERVED_REMEMBERED_MAX:
             self._served.popitem(last=False)
 
-    def order(self, waiting: Iterable[T], of: Callable[[T], K]) -> list[T]:
+    def order(self, waiting: Iterable[T], asker_of: Callable[[T], K]) -> list[T]:
         """Returns the first item of each asker in turn, then the second of each.
 
         ``waiting`` has each asker's items in the order in which it wants them.
         """
-        before: Counter[K] = Counter()
+        counts: Counter[K] = Counter()
         places: list[tuple[int, int, int, T]] = []
-        for number, one in enumerate(waiting):
-            who = of(one)
-            places.append((before[who], self._served.get(who, 0), number, one))
-            before[who] += 1
-        return [one for *_, one in sorted(places, key=lambda place: place[:3])]
+        for number, item in enumerate(waiting):
+            asker = asker_of(item)
+            places.append((counts[asker], self._served.get(asker, 0), number, item))
+            counts[asker] += 1
+        return [item for *_, item in sorted(places, key=lambda place: place[:3])]

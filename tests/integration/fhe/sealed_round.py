@@ -139,7 +139,7 @@ class SealedRound:
                     more = core.on_content(effect.digest, self.question.workload.blobs.get(effect.digest))
                 case AskHoldings():
                     asked = self.cores[self.table.peers.index(effect.peer)]
-                    more = core.on_holdings(effect.peer, asked.holdings.told(core.local.peer, effect.question.shards))
+                    more = core.on_holdings(effect.peer, asked.holdings.answer_roll_call(core.local.peer, effect.question.shards))
                 case ProbePeer():
                     self.cores[self.table.peers.index(effect.peer)].holdings.announcements.on_probe(core.local.peer)
                 case AnnounceHolding():

@@ -31,7 +31,7 @@ from veil.node.parts import cluster_state, listeners
 from veil.node.parts.assembly import NodeParts, make_parts
 from veil.node.parts.foundation import make_foundation
 from veil.node.parts.upkeep import make_channel
-from veil.placement.coordinator.notes import Noted
+from veil.placement.coordinator.notes import RoundSummary
 from veil.placement.rules.ranking import shard_of
 from veil.placement.service import PlacementService
 from veil.runtime.ports import ExecSession
@@ -174,7 +174,7 @@ class Whole:
         )
         for replica, peer in enumerate((*(self.peers[one].peer for one in winners), self.node.base.identity.peer_id)):
             self.node.state.reports.report_held(admitted(bound(peer, replica)), status)
-        noted = Noted(
+        noted = RoundSummary(
             round=ROUND,
             object_id=HELLO,
             generation=Generation(1),
@@ -291,7 +291,7 @@ async def whole_node(
     with (
         patch.object(cluster_state, "LibP2PMesh", lambda *_, **__: world.mesh),
         patch.object(listeners, "_pids", lambda *_: {}),
-        patch.object(PlacementService, "_turn", AsyncMock()),
+        patch.object(PlacementService, "_run_ticks", AsyncMock()),
     ):
         node = make_parts(base)
         sessions = _Sessions()

@@ -108,10 +108,10 @@ def test_nodes_are_filled_as_the_coordinator_fills_them() -> None:
     for row in range(len(keys)):
         order = [PeerId(bytes([node])) for node in np.argsort(keys[row]) if np.isfinite(keys[row, node])]
         offers, took = Offers(order, range(left[row]), FILL), Counter[int]()
-        while not offers.over:
+        while not offers.is_over:
             for peer, replicas in offers.next():
                 took[peer[0]] = min(len(replicas), fitting[row, peer[0]])
-                offers.answered(peer, replicas[: took[peer[0]]])
+                offers.note_answer(peer, replicas[: took[peer[0]]])
         assert taken[row].tolist() == [took[node] for node in range(8)]
 
 

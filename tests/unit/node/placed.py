@@ -36,7 +36,7 @@ class FakePlaced:
     def hindrance(self, key: ReplicaKey) -> str:
         return self.hindrances.get(key, "")
 
-    def said(self, key: ReplicaKey) -> InstanceStatus | None:
+    def status_of(self, key: ReplicaKey) -> InstanceStatus | None:
         return self.statuses.get(key)
 
 

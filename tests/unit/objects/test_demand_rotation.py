@@ -17,7 +17,7 @@ from veil.identity import Identity
 from veil.mesh.ports import PeerState
 from veil.objects import demands
 from veil.objects.sealing import EpochKeys, demand_of
-from veil.placement.rules.eligibility import anchored, anchored_in
+from veil.placement.rules.eligibility import find_workload, find_workload_in_epoch
 from veil.store.journal import Binding
 from veil.types import Digest, Epoch, Generation, Secret
 from veil.wire.codec import decode, encode
@@ -80,7 +80,7 @@ def opened_by(committee: list[Identity], part: SealedPart, members: tuple[int, .
 def is_repeated(world: Any, epoch: int, committee: list[Identity], members: tuple[int, ...], keys: EpochKeys) -> bool:
     """Whether a winner, who is given the key of the figures that count in ``epoch``, makes the same demand of them."""
     named = world.first.writer.demands.find(HELLO, epoch)
-    part = decode(blob(world, anchored_in(world.first.projection, HELLO, epoch).envelope.resources), SealedPart)
+    part = decode(blob(world, find_workload_in_epoch(world.first.projection, HELLO, epoch).envelope.resources), SealedPart)
     key = Secret(join_secret({member: committee[member - 1].open(part.shares[member - 1]) for member in members}))
     figures = decode(open_part(part, key), Resources)
     return demand_of(figures, HELLO, keys.encryptor, named.resources, key) == blob(world, named.demand)
@@ -101,8 +101,8 @@ async def test_a_home_node_shares_the_parts_with_the_next_committee(
     assert await completed(world, world.first, following) == 0
     assert row_of(world) == before, "no generation, hence no rollout"
     named = world.first.writer.demands.find(HELLO, NEXT)
-    found = anchored(world.first.projection, HELLO)
-    there = anchored_in(world.first.projection, HELLO, NEXT)
+    found = find_workload(world.first.projection, HELLO)
+    there = find_workload_in_epoch(world.first.projection, HELLO, NEXT)
     assert named.resources == found.envelope.resources
     assert (there.generation, there.envelope.resources) == (found.generation, named.shared_resources)
     part = decode(blob(world, named.shared_resources), SealedPart)
@@ -124,9 +124,9 @@ async def test_a_home_node_shares_the_parts_with_the_next_committee(
 async def test_parts_are_named_for_their_epoch_alone(world: Any, following: EpochKeys) -> None:
     await world.first.writer.apply(valid(a_workload()), None)
     await completed(world, world.first, following)
-    found = anchored(world.first.projection, HELLO)
-    assert anchored_in(world.first.projection, HELLO, 1).envelope == found.envelope
-    assert anchored_in(world.first.projection, HELLO, 7).envelope == found.envelope
+    found = find_workload(world.first.projection, HELLO)
+    assert find_workload_in_epoch(world.first.projection, HELLO, 1).envelope == found.envelope
+    assert find_workload_in_epoch(world.first.projection, HELLO, 7).envelope == found.envelope
 
 
 async def test_a_demand_of_older_figures_names_no_parts(world: Any, following: EpochKeys) -> None:
@@ -135,10 +135,10 @@ async def test_a_demand_of_older_figures_names_no_parts(world: Any, following: E
     other = a_workload()
     other["spec"]["template"]["containers"][0]["resources"] = {"requests": {"cpu": "2"}}
     await world.first.writer.apply(valid(other), live)
-    found = anchored(world.first.projection, HELLO)
-    assert anchored_in(world.first.projection, HELLO, NEXT).envelope == found.envelope
+    found = find_workload(world.first.projection, HELLO)
+    assert find_workload_in_epoch(world.first.projection, HELLO, NEXT).envelope == found.envelope
     assert await completed(world, world.first, following) == 1
-    assert anchored_in(world.first.projection, HELLO, NEXT).envelope.resources != found.envelope.resources
+    assert find_workload_in_epoch(world.first.projection, HELLO, NEXT).envelope.resources != found.envelope.resources
 
 
 async def test_the_first_living_home_node_acts_and_the_next_one_after_it(world: Any, following: EpochKeys) -> None:
@@ -155,7 +155,7 @@ async def test_the_first_living_home_node_acts_and_the_next_one_after_it(world: 
 
 
 def binding(world: Any, *, generation: int = 1) -> Binding:
-    found = anchored(world.first.projection, HELLO)
+    found = find_workload(world.first.projection, HELLO)
     assert found is not None
     part = decode(blob(world, found.envelope.resources), SealedPart)
     template = encode(Body(spec={"template": {"containers": []}}))
@@ -188,7 +188,7 @@ async def test_with_no_home_node_alive_a_winner_acts(
     assert await second.writer.demands.complete([following], (old,)) == 0, "figures of another template"
     assert await second.writer.demands.complete([following], (held,)) == 1
     await world.settle()
-    there = anchored_in(second.projection, HELLO, NEXT)
+    there = find_workload_in_epoch(second.projection, HELLO, NEXT)
     part = decode(blob(world, there.envelope.resources), SealedPart)
     assert opened_by(committee, part, (1, 3, 4)) == held.resources
     assert decode(open_part(part, home_key(part, first.identity, b"")), Resources), "the home nodes can read it too"
@@ -201,7 +201,7 @@ async def test_with_no_home_node_alive_a_winner_acts(
 async def test_two_winners_do_not_overwrite_each_other(world: Any, following: EpochKeys) -> None:
     await world.first.writer.apply(valid(a_workload()), None)
     demands = world.others[0].writer.demands
-    resources = anchored(world.first.projection, HELLO).envelope.resources  # type: ignore[union-attr]
+    resources = find_workload(world.first.projection, HELLO).envelope.resources  # type: ignore[union-attr]
     one, other = (
         DemandEnvelope(object_id=HELLO, epoch=NEXT, resources=resources, demand=bytes([number]) * 32) for number in (1, 2)
     )
@@ -218,10 +218,10 @@ async def test_two_winners_do_not_overwrite_each_other(world: Any, following: Ep
 async def test_scaling_right_after_a_rotation_is_no_rollout(world: Any, following: EpochKeys) -> None:
     """The demand for the new epoch is not there yet: it is added outside the generation, not sealed into a new one."""
     live = await world.first.writer.apply(valid(a_workload()), None)
-    before = anchored(world.first.projection, HELLO)
+    before = find_workload(world.first.projection, HELLO)
     world.keys = following
     await world.first.writer.apply(valid(a_workload(replicas=5)), live)
-    after = anchored(world.first.projection, HELLO)
+    after = find_workload(world.first.projection, HELLO)
     assert after is not None
     assert before is not None
     assert (after.generation, after.envelope.replicas) == (before.generation, 5)
@@ -292,7 +292,7 @@ async def test_shares_for_an_epoch_that_wants_it_name_their_object_and_piece(
 ) -> None:
     await world.first.writer.apply(valid(confidential()), None)
     assert await completed(world, world.first, replace(following, names_shares=True)) == 1
-    there = anchored_in(world.first.projection, HELLO, NEXT).envelope
+    there = find_workload_in_epoch(world.first.projection, HELLO, NEXT).envelope
     for piece, digest in (("resources", there.resources), ("template", there.template)):
         shares = decode(blob(world, digest), SealedPart).shares
         assert all(one.open(share).startswith(name_of(HELLO, piece)) for one, share in zip(committee, shares, strict=True))

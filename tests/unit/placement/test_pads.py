@@ -112,7 +112,7 @@ def pair(tmp_path):
 
 def test_a_difference_becomes_the_telemetry_that_was_committed_to(pair) -> None:
     pair.hold()
-    told = pair.own.tell(pair.own.local.epoch, FREE, 0.5)
+    told = pair.own.make_telemetry(pair.own.local.epoch, FREE, 0.5)
     read = pair.read(CANDIDATE.peer_id, told.sent)
     assert sha256(read.vector) == told.digest
     assert read.vector[-2048:] == PADDED.table(FREE, 0.5).tobytes()
@@ -121,7 +121,7 @@ def test_a_difference_becomes_the_telemetry_that_was_committed_to(pair) -> None:
 
 def test_a_pad_that_is_proven_again_keeps_its_name(pair) -> None:
     batch = pair.hold()
-    sent = decode(pair.own.tell(pair.own.local.epoch, FREE, 0.5).sent, Difference)
+    sent = decode(pair.own.make_telemetry(pair.own.local.epoch, FREE, 0.5).sent, Difference)
     first, second = (pair.files.get(CANDIDATE.peer_id, batch, place) for place in (0, 1))
     again = sha256(b"another proof of the same pads")
     pair.files.put(1, CANDIDATE.peer_id, again, [second, first])
@@ -135,7 +135,7 @@ def test_a_pad_that_is_proven_again_keeps_its_name(pair) -> None:
 
 def test_a_pad_that_a_journal_knows_by_batch_and_place_stays_used(pair) -> None:
     batch = pair.hold()
-    read = pair.read(CANDIDATE.peer_id, pair.own.tell(pair.own.local.epoch, FREE, 0.5).sent)
+    read = pair.read(CANDIDATE.peer_id, pair.own.make_telemetry(pair.own.local.epoch, FREE, 0.5).sent)
     journal = {sha256(b"veil/pad/1" + batch + bytes(2)): (CANDIDATE.peer_id, bytes(16))}
     assert read.pad_name(journal.get) in journal
     assert read.pad_name({}.get) not in journal
@@ -144,7 +144,7 @@ def test_a_pad_that_a_journal_knows_by_batch_and_place_stays_used(pair) -> None:
 def test_nothing_counts_under_another_nodes_pad_or_none(pair) -> None:
     """Nor does a ciphertext that nobody proved."""
     pair.hold()
-    sent = decode(pair.own.tell(pair.own.local.epoch, FREE, 0.5).sent, Difference)
+    sent = decode(pair.own.make_telemetry(pair.own.local.epoch, FREE, 0.5).sent, Difference)
     for signer, changed in (
         (COMMITTEE[1], sent),
         (CANDIDATE.peer_id, msgspec.structs.replace(sent, place=PADS.to_bytes(2, "big"))),
@@ -164,7 +164,7 @@ def test_cover_looks_like_telemetry_and_uses_up_no_pad(pair) -> None:
     pair.hold()
     parts = pair.own.local.epoch
     cover = pair.own.cover(parts)
-    told = pair.own.tell(parts, FREE, 0.5)
+    told = pair.own.make_telemetry(parts, FREE, 0.5)
     assert len(cover) == len(told.sent)
     assert decode(told.sent, Difference).place == bytes(2)
 
@@ -311,7 +311,7 @@ def test_pads_are_there_when_the_next_epoch_takes_over(pair) -> None:
     for local in (pair.own.local, pair.member):
         local.next_epoch = lambda peer=local.peer: parts_of(following, peer, PADDED)
     assert pair.own.tick() == [MakePads(2)]
-    made = pair.own.local.prepared(2).encryptor.make_pads(maker(CLUSTER, CANDIDATE.peer_id))
+    made = pair.own.local.parts_including_next(2).encryptor.make_pads(maker(CLUSTER, CANDIDATE.peer_id))
     batch = sha256(made.content)
     assert asked(pair.own.on_made(2, batch, made)) == set(COMMITTEE)
     assert pair.held.on_question(CANDIDATE.peer_id, PadsQuestion(epoch=2, batch=batch))[1] == [FetchContent(batch)]

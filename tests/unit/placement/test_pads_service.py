@@ -17,7 +17,7 @@ async def test_replicas_are_placed_on_differences_also_after_a_restart(tmp_path,
     async with Cluster(tmp_path, encoding=encoding) as cluster:
         await cluster.all_bound(await cluster.apply("one", 2))
         cores = [member.service._core for member in cluster.members]
-        assert any(core.member._padded for core in cores)
+        assert any(core.member._pad_names for core in cores)
         before = [batch.digest for batch in cores[0].own_pads._batches]
         assert before
         await cluster.members[0].kill()

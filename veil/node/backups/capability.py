@@ -124,5 +124,5 @@ def _is_newest(state: ClusterState, obj: Obj) -> bool:
 
 
 def _phase(work: Execution, key: ReplicaKey) -> str:
-    status = work.placement.said(key)
+    status = work.placement.status_of(key)
     return status.phase if status is not None else ""

@@ -39,7 +39,7 @@ class HostedGuests:
                 workload=binding.workload,
                 generation=binding.generation,
                 replica=binding.replica,
-                status=self._placement.said(binding.key) or _STARTING,
+                status=self._placement.status_of(binding.key) or _STARTING,
                 reports=tuple(map(_without_output, self._hosting.agent.containers(binding.key))),
                 containers=_images(template.get("containers")),
                 init_containers=_images(template.get("initContainers")),

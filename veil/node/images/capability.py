@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from veil.mesh.ports import Handler
 from veil.node.images.fetching import HomeSource
 from veil.node.parts.capability import Capability, CoreParts
-from veil.placement.rules.eligibility import anchored
+from veil.placement.rules.eligibility import find_workload
 from veil.runtime.containerd import ContainerdRuntime
 from veil.runtime.images.namespace_images import NamespaceImages
 from veil.runtime.images.reference import ImageReference
@@ -45,7 +45,7 @@ class ImagesCapability(Capability):
         """True if the gate has admitted ``peer`` for a replica of the namespace that is wanted and has not ended."""
         holders = self._state.reports.holders
         for object_id in holders.held_by(peer):
-            if namespace_of(object_id) == namespace and (workload := anchored(self._state.view, object_id)) is not None:
+            if namespace_of(object_id) == namespace and (workload := find_workload(self._state.view, object_id)) is not None:
                 places = holders.still_wanted(object_id, workload.generation, workload.envelope.replicas).values()
                 if any(holder.peer == peer and status.phase not in ("Succeeded", "Failed") for holder, status in places):
                     return True

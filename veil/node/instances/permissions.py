@@ -13,7 +13,7 @@ from veil.manifest.machine_needs import needs_of
 from veil.placement import reasons
 from veil.placement.ports import ClusterView
 from veil.placement.rules.company import strangers_of
-from veil.placement.rules.eligibility import anchored, eligible
+from veil.placement.rules.eligibility import eligible_nodes, find_workload
 from veil.types import GIVEN, Obj, ReplicaKey, namespace_object_id, namespace_of
 from veil.wire.needs import MachineNeeds
 from veil.wire.objects import KINDS, Envelope
@@ -33,7 +33,7 @@ _Permission = tuple[str, str]
 
 def with_permissions(view: ClusterView, key: ReplicaKey, workload: Obj, status: InstanceStatus) -> InstanceStatus:
     """Returns the status that users get for the coordinator's ``status``."""
-    current = anchored(view, key.object_id) if status.reason in LIKE_FULL else None
+    current = find_workload(view, key.object_id) if status.reason in LIKE_FULL else None
     if current is None or current.generation != key.generation:
         return status
     try:
@@ -48,7 +48,7 @@ def needed_permissions(view: ClusterView, envelope: Envelope, needs: MachineNeed
     """Returns which operators have to permit what, and how; empty if no known permission keeps the replica off a node."""
     if not (envelope.steering.leaves_data or needs.shared or needs.ports or needs.nfs or needs.directories):
         return ""
-    place, candidates = envelope.steering.place(replica), eligible(view, envelope)
+    place, candidates = envelope.steering.place(replica), eligible_nodes(view, envelope)
     accounts, strangers = view.asker(envelope.object_id).accounts, strangers_of(view, envelope.object_id)
     lenders: dict[_Permission, set[str]] = defaultdict(set)
     sentences = set()

@@ -15,7 +15,7 @@ from veil.lending.stays import Stay, follow_stays
 from veil.lending.terms import WHATEVER_IS_FREE
 from veil.node.draining import Draining
 from veil.node.guests import Guests
-from veil.placement.rules.eligibility import anchored
+from veil.placement.rules.eligibility import find_workload
 from veil.placement.service import PlacementService
 from veil.store.journal import Binding
 from veil.types import NOTHING, Figures, ReplicaKey
@@ -56,12 +56,12 @@ class Reclaiming:
 
     def unfinished_bindings(self) -> list[Binding]:
         """Returns the bindings that hold room, the owner's too."""
-        phases = ((binding, self._placement.said(binding.key)) for binding in self._placement.bindings())
+        phases = ((binding, self._placement.status_of(binding.key)) for binding in self._placement.bindings())
         return [binding for binding, status in phases if status is None or status.phase not in ("Succeeded", "Failed")]
 
     def figures(self, binding: Binding) -> Figures:
         """Returns the room that is promised to a replica."""
-        workload = anchored(self._local.view, binding.object_id)
+        workload = find_workload(self._local.view, binding.object_id)
         overhead_bytes = self._local.traits.overhead_bytes(workload.envelope.selected_labels if workload else {})
         return decode(binding.resources, Resources).total(overhead_bytes=overhead_bytes)
 
@@ -78,7 +78,7 @@ class Reclaiming:
     async def sync(self) -> None:
         """Without the chain the node cannot tell whose a replica is, and only keeps the deadlines that it has given."""
         bindings, has_read_chain = self._guest_bindings(), self._local.has_read_chain()
-        is_known = all(binding.state != "bound" or self._placement.said(binding.key) for binding in bindings)
+        is_known = all(binding.state != "bound" or self._placement.status_of(binding.key) for binding in bindings)
         if has_read_chain and is_known:
             self._waits_until_s = float("-inf")
         if self._local.now() < self._waits_until_s:
@@ -109,7 +109,7 @@ class Reclaiming:
     def _places(self, bindings: list[Binding], now_s: int) -> list[GuestPlace]:
         guests, places = self._guests, []
         for binding in bindings:
-            workload = anchored(self._local.view, binding.object_id)
+            workload = find_workload(self._local.view, binding.object_id)
             steering = workload.envelope.steering if workload else Steering()
             place = GuestPlace(
                 name=binding.key.text,

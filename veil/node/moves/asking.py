@@ -12,7 +12,7 @@ from veil.errors import VeilError
 from veil.mesh.ports import Handler
 from veil.node.moves.judge import anchored_budgets
 from veil.node.parts.capability import CoreParts
-from veil.placement.rules.eligibility import anchored
+from veil.placement.rules.eligibility import find_workload
 from veil.placement.rules.ranking import shard_of
 from veil.types import NamespaceId, PeerId, ReplicaKey
 from veil.wire import compatibility
@@ -40,7 +40,7 @@ class TurnRequests:
         self._judged_s = {key: self._judged_s.get(key, self._local.now()) for key in self._draining.wanting_turns()}
         questions = defaultdict[tuple[PeerId, NamespaceId], list[ReplicaKey]](list)
         for key in self._judged_s:
-            workload = anchored(self._state.view, key.object_id)
+            workload = find_workload(self._state.view, key.object_id)
             if workload is None or workload.envelope.pool:  # a pool's place runs nothing
                 self._draining.apply_verdict(key, "Granted")
             elif (judge := self._judge_of(key)) is not None:

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from veil.identity import peer_id_text
 from veil.node.parts.circles import Circles
 from veil.node.view import NodeView
-from veil.placement.rules.eligibility import anchored
+from veil.placement.rules.eligibility import find_workload
 from veil.store.projection import Projection
 from veil.types import NamespaceId, ObjectId, PeerId, ReplicaKey, namespace_of
 from veil.wire.objects import namespace_id
@@ -61,12 +61,12 @@ class Viewpoint:
 
     def steering(self, workload: ObjectId) -> Steering:
         """Returns what steers the workload's replicas; the defaults for one that is gone."""
-        on_chain = anchored(self.view, workload)
+        on_chain = find_workload(self.view, workload)
         return on_chain.envelope.steering if on_chain is not None else Steering()
 
     def is_astray(self, replica: ReplicaKey) -> bool:
         """True if the replica's data is on another node."""
-        on_chain = anchored(self.view, replica.object_id)
+        on_chain = find_workload(self.view, replica.object_id)
         return on_chain is not None and on_chain.envelope.steering.is_elsewhere(replica.replica, self.peer)
 
     def entrances_of(self, namespace: str) -> list[PeerId]:

@@ -8,7 +8,7 @@ from veil.errors import VeilError
 from veil.identity import Identity, peer_id_text
 from veil.mesh.ports import Mesh
 from veil.node.view import NodeView
-from veil.placement.coordinator.notes import Noted
+from veil.placement.coordinator.notes import RoundSummary
 from veil.types import Obj, ObjectId, PeerId, namespace_of, rfc3339
 from veil.wire.codec import decode, encode
 from veil.wire.objects import object_id
@@ -33,7 +33,7 @@ class MeshRounds:
         identity: Identity,
         mesh: Mesh,
         view: NodeView,
-        noted: Callable[[ObjectId], list[Noted]],
+        noted: Callable[[ObjectId], list[RoundSummary]],
         coordinators: Callable[[ObjectId], Iterable[PeerId]],
     ) -> None:
         self._identity = identity
@@ -93,7 +93,7 @@ class MeshRounds:
         return {"node": row.name if row else "", "peer": peer_id_text(peer)}
 
 
-def _to_message(noted: Noted) -> RoundNote:
+def _to_message(noted: RoundSummary) -> RoundNote:
     return RoundNote(
         round=noted.round,
         generation=noted.generation,

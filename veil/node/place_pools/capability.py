@@ -12,7 +12,7 @@ from veil.node.parts.capability import Capability, CoreParts
 from veil.node.place_pools.plan import WaitingWorkload, pools_of
 from veil.node.place_pools.pool import PlacePool, PoolHost, delete_pool
 from veil.placement.log.takeovers import POOL_MAX_S, are_allowed
-from veil.placement.rules.eligibility import WORKLOAD, anchored
+from veil.placement.rules.eligibility import WORKLOAD, find_workload
 from veil.store.envelopes import envelope_of
 from veil.store.objects import WatchEvent
 from veil.types import Generation, ObjectId, ReplicaKey
@@ -42,7 +42,7 @@ class PlacePoolsCapability(Capability):
             create=writer.create_pool,
             delete=writer.delete,
             generation=self._generation,
-            placed=placement.placed,
+            placed=placement.placement_of,
             tell=placement.tell_coordinator,
         )
         self._queued: set[ReplicaKey] = set()
@@ -77,7 +77,7 @@ class PlacePoolsCapability(Capability):
             self._has_news = True
 
     def _generation(self, workload_id: ObjectId) -> Generation | None:
-        workload = anchored(self._state.view, workload_id)
+        workload = find_workload(self._state.view, workload_id)
         return workload.generation if workload is not None else None
 
     def _on_instance_event(self, event: WatchEvent) -> None:
@@ -115,7 +115,7 @@ class PlacePoolsCapability(Capability):
                 by_workload.setdefault(key.object_id, []).append(key)
         waiting = []
         for workload_id, keys in by_workload.items():
-            workload = anchored(self._state.view, workload_id)
+            workload = find_workload(self._state.view, workload_id)
             if workload is None or not self._state.acting.acts(workload.envelope.namespace):
                 continue
             with suppress(VeilError):

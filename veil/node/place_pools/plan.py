@@ -8,7 +8,7 @@ from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import astuple, dataclass
 from itertools import zip_longest
 
-from veil.placement.log.takeovers import SMALL, can_take_over, fits_place, wishes_of
+from veil.placement.log.takeovers import SMALL, can_take_over, constraints_of, fits_place
 from veil.placement.rules.policies import manner_of
 from veil.types import ObjectId, ReplicaKey
 from veil.wire.needs import ContainerResources
@@ -45,7 +45,7 @@ class WaitingWorkload:
     def kind(self) -> Hashable:
         """Returns what the workloads of one pool have in common."""
         sizes = tuple(-(-figure.bit_length() // CLOSE_BITS) for figure in astuple(self.resources.total()))
-        return self.envelope.namespace, wishes_of(self.envelope), sizes, len(self.resources.containers)
+        return self.envelope.namespace, constraints_of(self.envelope), sizes, len(self.resources.containers)
 
 
 def pools_of(waiting: Iterable[WaitingWorkload]) -> list[list[WaitingWorkload]]:

@@ -13,7 +13,7 @@ from veil.node.instances.replicas import instances_of, object_of
 from veil.node.records.batch import reconcile_each
 from veil.objects.canonical import Admitted
 from veil.placement.ports import ClusterView
-from veil.placement.rules.eligibility import anchored, selected
+from veil.placement.rules.eligibility import find_workload, selected_nodes
 from veil.rollout.instance import desired_of, observed_of
 from veil.store.objects import ObjectStore
 from veil.types import Obj, PeerId
@@ -48,11 +48,11 @@ class ReplicaCounts:
 
     def _count(self, workload: Obj) -> int | None:
         """Returns the number of replicas; None while the chain has no such workload here."""
-        on_chain = anchored(self._view, object_id(workload["metadata"]["namespace"], workload["metadata"]["name"]))
+        on_chain = find_workload(self._view, object_id(workload["metadata"]["namespace"], workload["metadata"]["name"]))
         return (
             None
             if on_chain is None
-            else min(REPLICAS_MAX, len(selected(self._view, on_chain.envelope) | self._holders(workload)))
+            else min(REPLICAS_MAX, len(selected_nodes(self._view, on_chain.envelope) | self._holders(workload)))
         )
 
     def _holders(self, workload: Obj) -> set[PeerId]:

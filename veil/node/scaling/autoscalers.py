@@ -25,7 +25,7 @@ from veil.objects.canonical import Admitted
 from veil.placement.ports import ClusterView
 from veil.placement.reasons import HOURLY_LIMIT
 from veil.placement.rules.company import strangers_of
-from veil.placement.rules.eligibility import anchored, eligible
+from veil.placement.rules.eligibility import eligible_nodes, find_workload
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj, rfc3339
 from veil.wire.objects import object_id
@@ -161,10 +161,10 @@ class Autoscalers:
     def _limits_on(self, workload: Obj) -> tuple[bool, bool]:
         """Returns whether the workload may run on nodes to which the hourly limit applies, and whether on others."""
         workload_id = object_id(workload["metadata"]["namespace"], workload["metadata"]["name"])
-        on_chain = anchored(self._view, workload_id)
+        on_chain = find_workload(self._view, workload_id)
         if on_chain is None or not self._view.policy().replicas_per_hour:
             return False, True
-        candidates, strangers = eligible(self._view, on_chain.envelope), strangers_of(self._view, workload_id)
+        candidates, strangers = eligible_nodes(self._view, on_chain.envelope), strangers_of(self._view, workload_id)
         return bool(candidates & strangers), bool(candidates - strangers)
 
     def _note_step(self, namespace: str, state: _ScalerState, change: int, is_counted: bool, now_s: float) -> None:

@@ -15,7 +15,7 @@ from veil.node.parts.capability import CoreParts
 from veil.objects import revisions
 from veil.placement.holder import Holder
 from veil.placement.log.leaves import key_of
-from veil.placement.rules.eligibility import Anchored, anchored
+from veil.placement.rules.eligibility import AnchoredWorkload, find_workload
 from veil.store.envelopes import envelope_of
 from veil.types import Digest, Obj, ObjectId, PeerId, namespace_of
 from veil.wire import compatibility
@@ -51,7 +51,7 @@ class KeyGiver:
         if not isinstance(report, Renew) or not state.follower.caught_up:
             return encode(keys)
         key = key_of(report.bound.leaf)
-        workload = anchored(state.view, key.object_id)
+        workload = find_workload(state.view, key.object_id)
         if workload is not None and self._peer in state.view.homes(key.object_id) and not _has_ended(workload):
             place = state.reports.holders.still_wanted(key.object_id, workload.generation, workload.envelope.replicas).get(key)
             if place is not None and place[0].peer == sender and place[1].phase not in ("Succeeded", "Failed"):
@@ -59,7 +59,7 @@ class KeyGiver:
                     keys = await self._keys_for(place[0], workload)
         return encode(keys)
 
-    async def _keys_for(self, holder: Holder, workload: Anchored) -> ObjectKeys:
+    async def _keys_for(self, holder: Holder, workload: AnchoredWorkload) -> ObjectKeys:
         namespace, name = workload.envelope.namespace, workload.envelope.name
         revision = self._state.store.find(revisions.KIND, namespace, f"{name}-{holder.key.generation}")
         return await self._keys(namespace, revision["spec"]["workload"]["spec"]["template"], {}) if revision else ObjectKeys()
@@ -94,7 +94,7 @@ class KeyGiver:
         self._deposited = deposited
         await asyncio.gather(*(self._deliver(*member) for member in alive_among(self._link.mesh, committee.members).items()))
 
-    def _workloads(self) -> list[Anchored]:
+    def _workloads(self) -> list[AnchoredWorkload]:
         """Returns the unfinished workloads of the namespaces that have such objects, and for which this node acts."""
         state = self._state
         namespaces = {
@@ -102,7 +102,7 @@ class KeyGiver:
         }
         ours = {namespace for namespace in namespaces if state.acting.of(namespace, compatibility.OBJECT_UPDATES) == self._peer}
         rows = (row for row in state.projection.objects(KINDS["Workload"]) if namespace_of(row.object_id) in ours)
-        return [workload for row in rows if (workload := anchored(state.view, row.object_id)) and not _has_ended(workload)]
+        return [workload for row in rows if (workload := find_workload(state.view, row.object_id)) and not _has_ended(workload)]
 
     async def _deliver(self, member: PeerId, incarnation: int) -> None:
         for deposited in self._deposited.values():
@@ -117,11 +117,11 @@ class KeyGiver:
             deposited.delivered[member] = incarnation, self._clock.monotonic_s()
 
 
-def _has_ended(workload: Anchored) -> bool:
+def _has_ended(workload: AnchoredWorkload) -> bool:
     ended = workload.envelope.steering.ended
     return ended is not None and WorkOutcome(*ended).covers(workload.generation, workload.envelope.replicas)
 
 
-def _deposits(workload: Anchored, keys: ObjectKeys, committee: ShareHolders) -> dict[PeerId, bytes]:
+def _deposits(workload: AnchoredWorkload, keys: ObjectKeys, committee: ShareHolders) -> dict[PeerId, bytes]:
     shares = lock_box(encode(keys), committee)
     return {member: encode(KeysDeposit(workload.object_id, workload.generation, *share)) for member, share in shares}

@@ -11,7 +11,7 @@ from veil.errors import Forbidden, Unavailable
 from veil.mesh.ports import Handler
 from veil.node.homes.committee import alive_among
 from veil.node.parts.capability import CoreParts
-from veil.placement.rules.eligibility import Anchored, anchored
+from veil.placement.rules.eligibility import AnchoredWorkload, find_workload
 from veil.types import ObjectId, PeerId
 from veil.wire.codec import decode
 from veil.wire.objects import KINDS
@@ -34,17 +34,17 @@ class DepositKeeper:
         async with self._writing:
             if stored := set(self._folder.glob("*")):
                 workloads = (
-                    anchored(self._state.view, row.object_id) for row in self._state.projection.objects(KINDS["Workload"])
+                    find_workload(self._state.view, row.object_id) for row in self._state.projection.objects(KINDS["Workload"])
                 )
                 for path in stored - set(map(self._path, filter(None, workloads))):
                     path.unlink()
 
-    def _path(self, workload: Anchored) -> Path:
+    def _path(self, workload: AnchoredWorkload) -> Path:
         return self._folder / f"{(workload.object_id + self._state.view.life(workload.object_id)).hex()}-{workload.generation}"
 
     async def _store_deposit(self, sender: PeerId, payload: bytes) -> bytes:
         deposit = decode(payload, KeysDeposit)
-        workload = anchored(self._state.view, ObjectId(deposit.workload))
+        workload = find_workload(self._state.view, ObjectId(deposit.workload))
         if (
             workload is None
             or workload.generation != deposit.generation
@@ -63,7 +63,7 @@ class DepositKeeper:
         if not isinstance(record.report, Renew):
             return b""
         leaf = record.report.bound.leaf
-        workload = anchored(view, ObjectId(leaf.object_id))
+        workload = find_workload(view, ObjectId(leaf.object_id))
         if workload is None or workload.generation != leaf.generation or leaf.replica >= workload.envelope.replicas:
             return b""
         if alive_among(self._state.mesh, view.homes(workload.object_id)) or not self._placement.hears_no_rival(leaf):

@@ -79,7 +79,7 @@ class LentHours:
 
     def _holds_room(self, binding: Binding) -> bool:
         """True if the replica counts: from the agent's first status until it ends, but not while its node may not run it."""
-        status = self._placement.said(binding.key)
+        status = self._placement.status_of(binding.key)
         if binding.state == "reserved" or status is None or status.phase in ("Succeeded", "Failed"):
             return False
         return self._placement.permit(binding.key) != "end"
@@ -102,7 +102,7 @@ class LentHours:
         for binding in placement.bindings():
             if binding.key in self._inherited and binding.state == "bound" and (meter := self._meter_of(binding.key)):
                 guests[binding.key] = binding, meter
-        if now_s < self._resume_by_s and not all(placement.said(key) and placement.permit(key) == "start" for key in guests):
+        if now_s < self._resume_by_s and not all(placement.status_of(key) and placement.permit(key) == "start" for key in guests):
             return False
         for key, (binding, meter) in guests.items():
             if key in self._agent.desired():
@@ -112,7 +112,7 @@ class LentHours:
 
     def _last_run_ms(self, binding: Binding) -> tuple[int, int]:
         """Returns when the replica has run for certain. A failure may be a power cut's, whose time is unknown."""
-        status = self._placement.said(binding.key)
+        status = self._placement.status_of(binding.key)
         if status is not None and self._holds_room(binding):
             return min(status.started_s * SECOND_MS or self._started_ms, self._started_ms), self._now_ms()
         ends = [

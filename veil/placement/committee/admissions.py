@@ -5,9 +5,9 @@ decrypt. So no single member can hold a round back, change the order or flood th
 undecided, which is the pace of the slowest member. A round that fails ends early, so a member never counts on a faster pace
 than that of its own evaluator.
 
-A coordinator's word is not checked. A round that it does not have, or keeps open, counts only for a while, and one that it opens
-out of turn is still shed before it is evaluated (:mod:`veil.placement.committee.evaluations`). Organisations take turns, so
-more nodes give a liar no more of that.
+A coordinator's report of its queue is not checked. A round that it does not have, or keeps open, counts only for a while, and one
+that it opens out of turn is still shed before it is evaluated (:mod:`veil.placement.committee.evaluations`). Organisations take
+turns, so more nodes give a liar no more of that.
 
 - A member admits as many rounds at once as stay undecided for at most half of ``release_s``. With a silent member, rounds wait it
   out side by side, at the full rate.
@@ -36,7 +36,7 @@ OVERDUE_FACTOR = 3
 
 @dataclass(slots=True)
 class _Queue:
-    """Holds what one coordinator has said. Times are monotonic."""
+    """Holds one coordinator's queue, as it has reported it. Times are monotonic."""
 
     organisation: Address
     number: int = -1
@@ -64,27 +64,27 @@ class Admissions:
         """The organisations whose last round lacked this member's admission. One such round is a race with the other members."""
         self._at_once = 1
 
-    def on_queue(self, sender: PeerId, told: RoundQueue) -> Effects:
-        """Takes a coordinator's queue, unless a later one has come already."""
+    def on_queue(self, sender: PeerId, report: RoundQueue) -> Effects:
+        """Records a coordinator's queue, unless a later report has come already."""
         row = self.local.view.nodes().by_peer.get(sender)
         if self.local.peer not in self.local.committee() or row is None or not self._is_coordinator(sender):
             return []
         queue, now = self._queues.setdefault(sender, _Queue(row.organisation)), self.local.now()
-        if told.number <= queue.number:
+        if report.number <= queue.number:
             return []
-        for round in [round for round in queue.rounds if round not in told.rounds]:
+        for round in [round for round in queue.rounds if round not in report.rounds]:
             queue.took_s = now - queue.rounds[round]
             if queue.took_s <= self._overdue_s(queue):
-                self._adjust(queue.took_s)
+                self._adjust_at_once(queue.took_s)
             del queue.rounds[round]
-        for round in sorted(set(told.rounds).difference(queue.stated)):
-            self._opened(sender, round)
-        queue.number, queue.stated, queue.waiting, queue.heard_s = told.number, told.rounds, told.waiting, now
-        if not told.waiting and queue.admitted_s is not None:
+        for round in sorted(set(report.rounds).difference(queue.stated)):
+            self._note_opening(sender, round)
+        queue.number, queue.stated, queue.waiting, queue.heard_s = report.number, report.rounds, report.waiting, now
+        if not report.waiting and queue.admitted_s is not None:
             self._end_turn(sender)
-        return self._answers({*self._admit(), *([sender] if told.waiting else [])})
+        return self._answers({*self._admit(), *([sender] if report.waiting else [])})
 
-    def _opened(self, coordinator: PeerId, round: bytes) -> None:
+    def _note_opening(self, coordinator: PeerId, round: bytes) -> None:
         queue = self._queues[coordinator]
         if queue.admitted_s is not None or queue.organisation not in self._out_of_turn:
             queue.rounds[round] = self.local.now()
@@ -92,7 +92,7 @@ class Admissions:
         self._end_turn(coordinator)
 
     def _end_turn(self, coordinator: PeerId) -> None:
-        """An admission that was not used is a turn, too."""
+        """Moves the coordinator and its organisation to the back, whether or not it has used its admission."""
         queue = self._queues[coordinator]
         queue.admitted_s = None
         self._turns.take(coordinator)
@@ -116,7 +116,7 @@ class Admissions:
             ranking.may_coordinate(peer, Shard(shard), term) for term in terms for shard in range(SHARDS)
         )
 
-    def _adjust(self, took_s: float) -> None:
+    def _adjust_at_once(self, took_s: float) -> None:
         """Admits one round more at once if each would still be decided in time, and one less if this one was not."""
         in_time_s = WAIT_SHARE * self.local.settings.release_s
         if took_s > in_time_s:
@@ -149,7 +149,7 @@ class Admissions:
         return self._organisations.order(waiting, lambda peer: self._queues[peer].organisation)
 
     def _is_full_for(self, organisation: Address) -> bool:
-        """Where several rounds are admitted at once, those of one other organisation never take all places."""
+        """True if ``organisation`` has to wait. Where there are several places, one other organisation never takes them all."""
         loads = self._loads()
         is_one_other = self._at_once > 1 and len(loads) == 1 and organisation not in loads
         return loads.total() >= self._at_once and not is_one_other
@@ -168,9 +168,9 @@ class Admissions:
         return +loads
 
     def _overdue_s(self, queue: _Queue) -> float:
-        """Returns how long its rounds count. Each other organisation has one voice in that."""
+        """Returns how long the queue's rounds count as load, from the median duration of other organisations' rounds."""
         settings = self.local.settings
-        others = {one.organisation: one.took_s for one in self._queues.values() if one.took_s is not None}
+        others = {other.organisation: other.took_s for other in self._queues.values() if other.took_s is not None}
         others.pop(queue.organisation, None)
         usual_s = median_high(others.values()) if others else settings.release_s
         return settings.commit_s + min(settings.release_s, OVERDUE_FACTOR * max(usual_s, self._evaluation_s()))

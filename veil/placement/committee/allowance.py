@@ -1,4 +1,4 @@
-"""Limits how many replicas of an organisation strangers' nodes are asked about: each member counts what it decrypts itself.
+"""Limits for how many replicas an organisation may ask strangers' nodes. Each member counts what it decrypts itself.
 
 Namespaces and accounts cost nothing to make, so neither has an allowance of its own. Shares hide the load by themselves: they
 have only a cap that protects the keys.
@@ -10,7 +10,7 @@ from veil.placement.local import Local
 from veil.placement.ports import AskedTable, ClusterView
 from veil.placement.rules.company import strangers_of
 from veil.placement.rules.eligibility import circuit_of, marks_asked
-from veil.placement.rules.reach import RoundReach, beyond, has_share
+from veil.placement.rules.reach import RoundReach, has_share, nodes_beyond
 from veil.types import ObjectId, PeerId, ReplicaKey
 from veil.wire.codec import sha256
 from veil.wire.placement.rounds import Open
@@ -26,8 +26,10 @@ def payer_of(view: ClusterView, object_id: ObjectId) -> bytes:
     """
     asker, rows = view.asker(object_id), view.nodes()
     operating = rows.derived("operating", lambda: frozenset(row.organisation for row in rows if row.is_member))
-    known = {one for one in asker.organisations or asker.accounts if one in operating or one not in asker.accounts}
-    return sha256(b"veil/allowance.1" + (known.pop().encode() if len(known) == 1 else b""))[:16]
+    payers = {
+        address for address in asker.organisations or asker.accounts if address in operating or address not in asker.accounts
+    }
+    return sha256(b"veil/allowance.1" + (payers.pop().encode() if len(payers) == 1 else b""))[:16]
 
 
 class Allowance:
@@ -55,13 +57,13 @@ class Allowance:
 
     def _limit(self, opened: Open) -> tuple[bytes, int]:
         """Returns the allowance that this round takes from, and its hourly limit; 0 when the round is not counted."""
-        view, workload, asked = self.local.view, ObjectId(opened.object_id), set(map(PeerId, opened.candidates))
+        view, workload, candidates = self.local.view, ObjectId(opened.object_id), set(map(PeerId, opened.candidates))
         payer, per_hour = payer_of(view, workload), view.policy().replicas_per_hour
         if per_hour == 0 or view.asker(workload).free:
             return payer, 0
-        if asked & strangers_of(view, workload):
+        if candidates & strangers_of(view, workload):
             return payer, per_hour
-        if any(has_share(view, peer) for peer in asked & beyond(view, workload, RoundReach.OWN)):
+        if any(has_share(view, peer) for peer in candidates & nodes_beyond(view, workload, RoundReach.OWN)):
             return sha256(b"veil/shares.1" + payer)[:16], max(per_hour, SHARES_PER_HOUR)
         return payer, 0
 

@@ -1,8 +1,8 @@
 """Lists what a committee member checks before it releases its partial decryption, in one small function each.
 
-There is no decryption oracle: a result is decrypted because of what these found, never because a node asked. A finding
-with ``wait`` may be this member's own view lagging behind, or a message under way; the member looks again until its patience
-ends. Everything is checked against this node's own view of the chain, nothing against what the coordinator says.
+There is no decryption oracle: a result is decrypted because of what these found, never because a node asked. An objection with
+``wait`` may be this member's own view lagging behind, or a message under way; the member looks again until its patience ends.
+Everything is checked against this node's own view of the chain, nothing against what the coordinator says.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -13,16 +13,16 @@ from veil.placement.committee.exclusions import EarlierRound, is_certain, is_fou
 from veil.placement.local import Local
 from veil.placement.ports import EpochParts
 from veil.placement.rules import draws
-from veil.placement.rules.apart import excluded_nodes, unfounded
+from veil.placement.rules.apart import excluded_nodes, unfounded_exclusions
 from veil.placement.rules.company import has_company, keeps_company, most_answer
 from veil.placement.rules.decision import possible_checkers
 from veil.placement.rules.eligibility import (
-    anchored,
-    anchored_demand,
     candidates_of,
     choose_circuit,
     circuit_of,
-    eligible,
+    eligible_nodes,
+    find_demand,
+    find_workload,
     mark_steps,
     marks_asked,
 )
@@ -48,7 +48,7 @@ class Objection:
 
 
 @dataclass(frozen=True, slots=True)
-class Search:
+class CommitSearch:
     """Records a search for commitments that a coordinator did not get: when it began, which candidates answered, and when."""
 
     coordinator: PeerId
@@ -79,10 +79,10 @@ class Case:
     """The nodes that the coordinator leaves out, with its reasons."""
     earlier: Mapping[RoundId, EarlierRound] = field(default_factory=dict)
     """What this member knows of the rounds that the exclusions name."""
-    search: Search | None = None
+    search: CommitSearch | None = None
     """This member's search for commitments of this round."""
-    decided: Callable[[], int] = lambda: 0
-    """Says how many of the workload's rounds this member decided of late."""
+    recent_decisions: Callable[[], int] = lambda: 0
+    """Returns how many of the workload's rounds this member has decided recently."""
     used_up: frozenset[PeerId] = frozenset()
     """Excluded nodes about which, by this member's own count, the epoch allows no more decisions."""
     held_before: tuple[int, ...] = ()
@@ -101,13 +101,15 @@ def epoch_is_ours(case: Case) -> Objection | None:
 def circuit_is_registered(case: Case) -> Objection | None:
     """Objects unless the epoch has the named circuit, large enough, of the cluster's profile, and telling no more than needed."""
     epoch, opened = case.parts.key_epoch, case.open
-    found, profile = circuit_of(epoch, opened.circuit), case.local.view.policy().profile
-    if found is None or found.candidates < len(opened.candidates):
+    circuit, profile = circuit_of(epoch, opened.circuit), case.local.view.policy().profile
+    if circuit is None or circuit.candidates < len(opened.candidates):
         return Objection(reasons.CIRCUIT_UNKNOWN, "the epoch registers no such circuit for so many candidates")
     if not case.local.view.reads_policy():
         return Objection(reasons.POLICY_UNREADABLE, "this node cannot read the cluster's policy", wait=True)
-    fitting = choose_circuit(epoch, profile, candidates=len(opened.candidates), replicas=len(opened.replicas), marks=found.marks)
-    if fitting is None or (found.profile, found.shape) != (fitting.profile, fitting.shape):
+    fitting = choose_circuit(
+        epoch, profile, candidates=len(opened.candidates), replicas=len(opened.replicas), marks=circuit.marks
+    )
+    if fitting is None or (circuit.profile, circuit.shape) != (fitting.profile, fitting.shape):
         return Objection(
             reasons.CIRCUIT_UNKNOWN, "the circuit does not have the profile or shape that the round needs", wait=True
         )
@@ -117,12 +119,12 @@ def circuit_is_registered(case: Case) -> Objection | None:
 def marks_are_needed(case: Case) -> Objection | None:
     """Objects to more marks than the workload's policy needs nodes; each recent decision about it allows one step more."""
     epoch, opened = case.parts.key_epoch, case.open
-    circuit, found = circuit_of(epoch, opened.circuit), anchored(case.local.view, ObjectId(opened.object_id))
-    if circuit is None or circuit.shape != "top" or found is None or not case.local.view.reads_policy():
+    circuit, workload = circuit_of(epoch, opened.circuit), find_workload(case.local.view, ObjectId(opened.object_id))
+    if circuit is None or circuit.shape != "top" or workload is None or not case.local.view.reads_policy():
         return None
     steps = mark_steps(epoch, case.local.view.policy().profile, len(opened.candidates))
-    most = marks_max(manner_of(found.envelope), len(opened.replicas), steps, case.decided())
-    if marks_asked(circuit, len(opened.candidates)) > most:
+    limit = marks_max(manner_of(workload.envelope), len(opened.replicas), steps, case.recent_decisions())
+    if marks_asked(circuit, len(opened.candidates)) > limit:
         return Objection(reasons.CIRCUIT_UNKNOWN, "the round asks for more marks than its replicas and earlier decisions allow")
     return None
 
@@ -152,7 +154,7 @@ def coordinator_has_its_turn(case: Case) -> Objection | None:
 
 
 def replicas_lack_holders(case: Case) -> Objection | None:
-    """Objects to replicas that a node holds; its word that it has let go of them may be under way."""
+    """Objects to replicas that a node holds. The node's announcement that it has released them may be under way."""
     if case.held_before:
         message = "a node tells the committee that it runs the replica, and the coordinator does not hear that node"
         return Objection(reasons.HELD_ELSEWHERE, message, wait=True, replicas=case.held_before)
@@ -170,14 +172,14 @@ def round_is_open(case: Case) -> Objection | None:
 def members_are_a_quorum(case: Case) -> Objection | None:
     """Objects unless the members are the threshold or up to two more, sorted, of this committee, and include this member.
 
-    The threshold alone only if nobody is left who could check their decision; this member may hear later of who is gone.
+    The threshold alone is enough only if no other member could check the decision. This member may learn later that one is gone.
     """
     decryptor, epoch, members = case.parts.decryptor, case.parts.key_epoch, case.request.members
     if decryptor is None:
         return Objection(reasons.NO_SHARE, "this node holds no share of the epoch's key")
     sizes = range(epoch.threshold, epoch.threshold + 3)
-    sound = list(members) == sorted(set(members)) and len(members) in sizes and members[-1] <= len(epoch.committee)
-    if not sound or decryptor.member not in members:
+    is_quorum = list(members) == sorted(set(members)) and len(members) in sizes and members[-1] <= len(epoch.committee)
+    if not is_quorum or decryptor.member not in members:
         return Objection(reasons.MEMBERS_WRONG, "the members are not a sorted quorum that includes this member")
     if len(members) == epoch.threshold and possible_checkers(epoch, members, case.local.cannot_check(case.open.round)):
         return Objection(
@@ -191,50 +193,54 @@ def generation_is_anchored(case: Case) -> Objection | None:
 
     Scaling up may not be in this member's view yet.
     """
-    found = anchored(case.local.view, ObjectId(case.open.object_id))
-    if found is None or found.generation < case.open.generation:
+    workload = find_workload(case.local.view, ObjectId(case.open.object_id))
+    if workload is None or workload.generation < case.open.generation:
         return Objection(reasons.NOT_ANCHORED, "the chain has no such generation", wait=True)
-    if found.generation > case.open.generation:
+    if workload.generation > case.open.generation:
         return Objection(reasons.NOT_ANCHORED, "the chain has a newer generation")
     if list(case.open.replicas) != sorted(set(case.open.replicas)):
         return Objection(reasons.NOT_ANCHORED, "the replicas are not ascending")
-    if case.open.replicas[-1] >= found.envelope.replicas:
+    if case.open.replicas[-1] >= workload.envelope.replicas:
         return Objection(reasons.NOT_ANCHORED, "the chain has fewer replicas", wait=True)
     return None
 
 
 def demand_is_anchored(case: Case) -> Objection | None:
     """Objects unless the demand is the chain's for this workload and epoch, made from the resources that the envelope names."""
-    found = anchored(case.local.view, ObjectId(case.open.object_id))
-    demand = anchored_demand(case.local.view, ObjectId(case.open.object_id), case.open.epoch)
-    if found is None or demand is None or demand.demand != case.open.demand:
+    workload = find_workload(case.local.view, ObjectId(case.open.object_id))
+    demand = find_demand(case.local.view, ObjectId(case.open.object_id), case.open.epoch)
+    if workload is None or demand is None or demand.demand != case.open.demand:
         return Objection(reasons.DEMAND_NOT_ANCHORED, "the chain has no such demand in this epoch", wait=True)
-    if demand.resources != found.envelope.resources:
+    if demand.resources != workload.envelope.resources:
         return Objection(reasons.DEMAND_NOT_ANCHORED, "the demand was made for other resources", wait=True)
     return None
 
 
 def candidates_are_complete(case: Case) -> Objection | None:
     """Objects unless the candidates are exactly the eligible nodes less the excluded ones, each once, in the drawn order."""
-    found = anchored(case.local.view, ObjectId(case.open.object_id))
-    if found is None:
+    workload = find_workload(case.local.view, ObjectId(case.open.object_id))
+    if workload is None:
         return Objection(reasons.NOT_ANCHORED, "the chain has no such workload", wait=True)
     listed = tuple(PeerId(peer) for peer in case.open.candidates)
-    able = eligible(case.local.view, found.envelope)
-    able -= excluded_nodes(case.local.view.nodes(), able, case.exclusions)
-    able -= out_of_reach(case.local.view, found.object_id, case.exclusions)
+    eligible_peers = eligible_nodes(case.local.view, workload.envelope)
+    eligible_peers -= excluded_nodes(case.local.view.nodes(), eligible_peers, case.exclusions)
+    eligible_peers -= out_of_reach(case.local.view, workload.object_id, case.exclusions)
     profile, replicas = case.local.view.policy().profile if case.local.view.reads_policy() else None, len(case.open.replicas)
-    circuit = choose_circuit(case.parts.key_epoch, profile, candidates=len(able), replicas=replicas) if profile else None
+    circuit = (
+        choose_circuit(case.parts.key_epoch, profile, candidates=len(eligible_peers), replicas=replicas) if profile else None
+    )
     view, opened = case.local.view, case.open
-    is_ahead = isinstance(opened, DrawnOpen) and opened.draw > draws.DRAWS_AHEAD_MAX + case.decided()
-    if is_ahead and not draws.is_any_draw_allowed(view, found):
+    is_ahead = isinstance(opened, DrawnOpen) and opened.draw > draws.DRAWS_AHEAD_MAX + case.recent_decisions()
+    if is_ahead and not draws.is_any_draw_allowed(view, workload):
         return Objection(reasons.CANDIDATES_WRONG, "the draw of candidates is further ahead than the decisions so far allow")
     if isinstance(opened, DrawnOpen) and circuit:
         term, places = Term(opened.term), circuit.candidates
-        among = draws.CandidateDraws(view=view, found=found, term=term, able=able, places=places, replicas=opened.replicas)
-        expected = among.candidates(opened.draw)
+        candidate_draws = draws.CandidateDraws(
+            view=view, workload=workload, term=term, able=eligible_peers, places=places, replicas=opened.replicas
+        )
+        expected = candidate_draws.candidates(opened.draw)
     else:
-        expected = candidates_of(found.seed, RoundId(case.open.round), able, circuit) if circuit else ()
+        expected = candidates_of(workload.seed, RoundId(case.open.round), eligible_peers, circuit) if circuit else ()
     if listed == expected:
         return None
     if missing := tuple(peer for peer in expected if peer not in listed):
@@ -247,9 +253,9 @@ def candidates_are_complete(case: Case) -> Objection | None:
 def candidates_have_company(case: Case) -> Objection | None:
     """Objects if the round asks a few strangers without their permission, which may not be in this member's view yet."""
     object_id = ObjectId(case.open.object_id)
-    found = anchored(case.local.view, object_id)
+    workload = find_workload(case.local.view, object_id)
     asks_no_stranger = any(exclusion.reason in NARROW for exclusion in case.exclusions)
-    if found is None or asks_no_stranger or has_company(case.local.view, object_id, found.envelope):
+    if workload is None or asks_no_stranger or has_company(case.local.view, object_id, workload.envelope):
         return None
     message = "the workload selects few nodes of other organisations, without their permission"
     return Objection(reasons.FEW_CANDIDATES, message, wait=True)
@@ -257,12 +263,17 @@ def candidates_have_company(case: Case) -> Objection | None:
 
 def company_is_left(case: Case) -> Objection | None:
     """Objects if exclusions leave too few strangers; only reasons that no coordinator can bring about lower the number needed."""
-    found, circuit = anchored(case.local.view, ObjectId(case.open.object_id)), circuit_of(case.parts.key_epoch, case.open.circuit)
-    if found is None or circuit is None or not isinstance(case.open, DrawnOpen):
+    workload, circuit = (
+        find_workload(case.local.view, ObjectId(case.open.object_id)),
+        circuit_of(case.parts.key_epoch, case.open.circuit),
+    )
+    if workload is None or circuit is None or not isinstance(case.open, DrawnOpen):
         return None
-    certain = {PeerId(one.peer) for one in case.exclusions if is_certain(one, case.earlier, case.used_up, case.local)}
-    most = draws.places_max(case.parts.key_epoch, circuit.profile)
-    if keeps_company(case.local.view, found, map(PeerId, case.open.candidates), certain, most=most):
+    certain = {
+        PeerId(exclusion.peer) for exclusion in case.exclusions if is_certain(exclusion, case.earlier, case.used_up, case.local)
+    }
+    places_max = draws.places_max(case.parts.key_epoch, circuit.profile)
+    if keeps_company(case.local.view, workload, map(PeerId, case.open.candidates), certain, most=places_max):
         return None
     return Objection(reasons.FEW_CANDIDATES, "too few nodes of other organisations remain after the exclusions")
 
@@ -281,23 +292,27 @@ def company_answers(case: Case) -> Objection | None:
 def exclusions_are_founded(case: Case) -> Objection | None:
     """Objects if a node is left out for a reason that this member knows to be wrong; its view of gone nodes may be behind."""
     committee = tuple(case.parts.key_epoch.committee)
-    wrong = [one for one in case.exclusions if not is_founded(one, case.open, case.earlier, case.local, committee)]
+    wrong = [
+        exclusion for exclusion in case.exclusions if not is_founded(exclusion, case.open, case.earlier, case.local, committee)
+    ]
     if not wrong:
         return None
     return Objection(
         reasons.EXCLUSION_UNFOUNDED,
         f"a node is left out as {wrong[0].reason}, which this member cannot confirm",
-        wait=all(one.reason == reasons.GONE for one in wrong),
-        peers=tuple(PeerId(one.peer) for one in wrong),
+        wait=all(exclusion.reason == reasons.GONE for exclusion in wrong),
+        peers=tuple(PeerId(exclusion.peer) for exclusion in wrong),
     )
 
 
 def domains_are_served(case: Case) -> Objection | None:
     """Objects if the round leaves out more organisations or regions than the workload's other replicas can have served."""
-    found = anchored(case.local.view, ObjectId(case.open.object_id))
-    if found is None:
+    workload = find_workload(case.local.view, ObjectId(case.open.object_id))
+    if workload is None:
         return None
-    wrong = unfounded(found.envelope.apart, case.exclusions, placed=found.envelope.replicas - len(case.open.replicas))
+    wrong = unfounded_exclusions(
+        workload.envelope.apart, case.exclusions, placed=workload.envelope.replicas - len(case.open.replicas)
+    )
     if not wrong:
         return None
     message = "the round leaves out an organisation or a region that the workload's rules do not"
@@ -306,9 +321,9 @@ def domains_are_served(case: Case) -> Objection | None:
 
 def refusals_are_private(case: Case) -> Objection | None:
     """Objects if a round whose marks are sealed leaves out a node that refused: that would tell every candidate of its mark."""
-    named = tuple(PeerId(one.peer) for one in case.exclusions if one.reason == reasons.REFUSED)
-    if named and case.parts.key_epoch.seals_marks:
-        return Objection(reasons.EXCLUSION_UNFOUNDED, "this epoch leaves out no node for a refusal", peers=named)
+    refusers = tuple(PeerId(exclusion.peer) for exclusion in case.exclusions if exclusion.reason == reasons.REFUSED)
+    if refusers and case.parts.key_epoch.seals_marks:
+        return Objection(reasons.EXCLUSION_UNFOUNDED, "this epoch leaves out no node for a refusal", peers=refusers)
     return None
 
 
@@ -324,8 +339,10 @@ def silence_is_heard(case: Case) -> Objection | None:
     if search is None or not search.peers.issuperset(absent):
         message = "a candidate did not commit, and the coordinator did not ask this member to look for it"
         return Objection(reasons.CANDIDATE_OMITTED, message, wait=True, peers=absent)
-    if found := tuple(peer for peer in absent if search.found_s.get(peer, float("inf")) <= search.begun_s + patience_s):
-        return Objection(reasons.CANDIDATE_OMITTED, "a candidate was left out although it committed to this member", peers=found)
+    if committed := tuple(peer for peer in absent if search.found_s.get(peer, float("inf")) <= search.begun_s + patience_s):
+        return Objection(
+            reasons.CANDIDATE_OMITTED, "a candidate was left out although it committed to this member", peers=committed
+        )
     if case.local.now() < search.begun_s + patience_s:
         return Objection(reasons.CANDIDATE_OMITTED, "this member is still looking for a candidate", wait=True, peers=absent)
     return None
@@ -336,8 +353,8 @@ def telemetry_is_fresh(case: Case) -> Objection | None:
     digests = list(case.commits.values())
     copied = [peer for peer, digest in case.commits.items() if digests.count(digest) > 1]
     round = RoundId(case.open.round)
-    for named in (case.commits, case.pads):
-        copied += [peer for peer, digest in named.items() if case.used.get(digest, (peer, round)) != (peer, round)]
+    for by_peer in (case.commits, case.pads):
+        copied += [peer for peer, digest in by_peer.items() if case.used.get(digest, (peer, round)) != (peer, round)]
     if copied:
         return Objection(
             reasons.CIPHERTEXT_REUSED,
@@ -377,10 +394,10 @@ MEMBER_CHECKS: Sequence[Check] = (
     telemetry_is_fresh,
     telemetry_is_here,
 )
-"""The checks run in this order: what is wrong for good comes before what may still arrive."""
+"""The checks run in this order: permanent faults come before inputs that may still arrive."""
 
 
-def first_finding(case: Case, checks: Sequence[Check] = MEMBER_CHECKS) -> Objection | None:
+def first_objection(case: Case, checks: Sequence[Check] = MEMBER_CHECKS) -> Objection | None:
     """Returns the first objection, or None if all checks pass. Objections that can be waited out come last."""
-    found = [finding for check in checks if (finding := check(case)) is not None]
-    return min(found, key=lambda finding: finding.wait, default=None)
+    objections = [objection for check in checks if (objection := check(case)) is not None]
+    return min(objections, key=lambda objection: objection.wait, default=None)

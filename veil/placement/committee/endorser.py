@@ -14,7 +14,7 @@ from collections import OrderedDict
 from veil.placement.gate.claims import endorsement_of, needs_endorsements
 from veil.placement.local import Local
 from veil.placement.log.leaves import key_of
-from veil.placement.rules.eligibility import WORKLOAD, anchored
+from veil.placement.rules.eligibility import WORKLOAD, find_workload
 from veil.placement.rules.numbers import is_above
 from veil.types import ObjectId, PeerId, ReplicaKey
 from veil.wire.placement.rounds import AnyBound, Bound, Leaf, Open
@@ -61,21 +61,24 @@ class Endorser:
             self._granted_until_s.move_to_end((winner, key))
 
     def has_granted(self, leaf: Leaf) -> bool:
-        """True also for an older leaf of the chosen node, which then keeps the replica that it runs."""
+        """True if this member granted the replica to the leaf's node.
+
+        An older leaf counts too, so that a running replica stays.
+        """
         return (leaf.peer, key_of(leaf)) in self._granted_until_s
 
     def may_adopt(self, bound: AnyBound) -> bool:
         """True if the leaf is from a time in which a claim needed no endorsements, and the workload can have had its replica."""
-        found = anchored(self.local.view, ObjectId(bound.leaf.object_id))
-        if found is None or self.local.now() >= self._adopts_until_s:
+        workload = find_workload(self.local.view, ObjectId(bound.leaf.object_id))
+        if workload is None or self.local.now() >= self._adopts_until_s:
             return False
-        row = self.local.view.object(WORKLOAD, found.object_id)
-        if row is not None and row.generation == row.template_generation and is_above(found, key_of(bound.leaf)):
+        row = self.local.view.object(WORKLOAD, workload.object_id)
+        if row is not None and row.generation == row.template_generation and is_above(workload, key_of(bound.leaf)):
             return False  # it was never scaled
         if not isinstance(bound, Bound):
             return bound.term <= self._last_old_term
-        appended = self.local.view.log_at(bound.shard, bound.sequence)
-        return appended is not None and appended.block <= self._last_old_block
+        log_row = self.local.view.log_at(bound.shard, bound.sequence)
+        return log_row is not None and log_row.block <= self._last_old_block
 
     def sign(self, leaf: Leaf) -> bytes:
         """Returns this member's signature under a plausible claim."""

@@ -1,8 +1,8 @@
 """Decides what a committee member evaluates next, and which rounds it turns away because they would be done too late.
 
 An evaluation takes seconds and a coordinator waits for a limited time, so a queue that only grows ends in work for rounds that
-were given up. Two rules prevent that. On arrival: a round is taken on if what is before it takes no more than a part of its
-coordinator's patience. In the queue: one that cannot be done in time any more is told so at once, not when its turn comes.
+were given up. Two rules prevent that. On arrival: a round is accepted if the rounds before it take no more than a part of its
+coordinator's patience. In the queue: one that can no longer be done in time is refused at once, not when its turn comes.
 
 The members of a quorum have to evaluate the same rounds, and tell each other nothing. They have the same ones before them, and
 take them in an order that each can see for itself: coordinators in turn, of each coordinator's rounds the oldest first.
@@ -19,7 +19,7 @@ from veil.types import PeerId, RoundId
 
 
 @dataclass(frozen=True, slots=True)
-class Due:
+class QueuedRound:
     """Describes one round whose inputs are checked and that waits for its evaluation."""
 
     coordinator: PeerId
@@ -35,26 +35,26 @@ class EvaluationQueue:
 
     def __init__(self, local: Local) -> None:
         self.local = local
-        self._waiting: dict[RoundId, Due] = {}
-        self._running: Due | None = None
+        self._waiting: dict[RoundId, QueuedRound] = {}
+        self._running: QueuedRound | None = None
         self._begun_s = 0.0
         self._took_s: dict[str, float] = {}
         """How long an evaluation took of late, by circuit."""
         self.usual_s = 0.0
-        """The same for the circuit that ran last."""
+        """How long an evaluation of the circuit that ran last usually takes."""
         self._turns: Turns[PeerId] = Turns()
 
-    def take(self, due: Due, *, whatever: bool = False) -> bool:
-        """Queues a round; returns False when too much is before it, unless ``whatever`` is set.
+    def add(self, queued: QueuedRound, *, force: bool = False) -> bool:
+        """Queues a round. Returns False if it would wait too long, unless ``force`` is set.
 
-        A round that is here already stays, and is waited for anew.
+        A round that is queued already stays, with its new deadline.
         """
-        round = due.evaluate.round
+        round = queued.evaluate.round
         if self._running is not None and self._running.evaluate.round == round:
             return True
-        known = round in self._waiting
-        self._waiting[round] = due
-        if known or whatever or self._before_s(due) <= self._longest_wait_s:
+        was_queued = round in self._waiting
+        self._waiting[round] = queued
+        if was_queued or force or self._wait_s(queued) <= self._longest_wait_s:
             return True
         del self._waiting[round]
         return False
@@ -63,28 +63,28 @@ class EvaluationQueue:
         """Drops a round that its coordinator no longer waits for. An evaluation that runs cannot be stopped."""
         self._waiting.pop(round, None)
 
-    def late(self) -> list[RoundId]:
-        """Drops and returns the rounds that cannot be evaluated in time any more."""
+    def drop_late(self) -> list[RoundId]:
+        """Drops and returns the rounds that can no longer be evaluated in time."""
         done_s, late = self.local.now() + self._left_s, []
-        for due in self._ordered():
-            if done_s + self._expected_s(due) > due.until_s:
-                late.append(due.evaluate.round)
-                del self._waiting[due.evaluate.round]
+        for queued in self._in_order():
+            if done_s + self._expected_s(queued) > queued.until_s:
+                late.append(queued.evaluate.round)
+                del self._waiting[queued.evaluate.round]
             else:
-                done_s += self._expected_s(due)
+                done_s += self._expected_s(queued)
         return late
 
     def begin(self) -> Evaluate | None:
         """Begins and returns the next evaluation; None while one runs, or none waits."""
         if self._running is not None or not self._waiting:
             return None
-        due = self._ordered()[0]
-        del self._waiting[due.evaluate.round]
-        self._running, self._begun_s = due, self.local.now()
-        self._turns.take(due.coordinator)
-        return due.evaluate
+        queued = self._in_order()[0]
+        del self._waiting[queued.evaluate.round]
+        self._running, self._begun_s = queued, self.local.now()
+        self._turns.take(queued.coordinator)
+        return queued.evaluate
 
-    def ended(self, round: RoundId) -> None:
+    def note_end(self, round: RoundId) -> None:
         """Notes that the evaluator is free again. A second call for the same round changes nothing."""
         if self._running is None or self._running.evaluate.round != round:
             return
@@ -101,17 +101,19 @@ class EvaluationQueue:
     def _longest_wait_s(self) -> float:
         return WAIT_SHARE * self.local.settings.release_s
 
-    def _expected_s(self, due: Due) -> float:
-        """Never more than may be waited for: a machine that stood still for a while would else turn everything away for good."""
-        return min(self._took_s.get(due.evaluate.circuit, 0.0), self._longest_wait_s)
+    def _expected_s(self, queued: QueuedRound) -> float:
+        """Returns how long an evaluation should take. The cap keeps one stall of the machine from refusing all later rounds."""
+        return min(self._took_s.get(queued.evaluate.circuit, 0.0), self._longest_wait_s)
 
-    def _ordered(self) -> list[Due]:
-        oldest_first = sorted(self._waiting.values(), key=lambda due: (due.expires_s, due.evaluate.round))
-        return self._turns.order(oldest_first, lambda due: due.coordinator)
+    def _in_order(self) -> list[QueuedRound]:
+        oldest_first = sorted(self._waiting.values(), key=lambda queued: (queued.expires_s, queued.evaluate.round))
+        return self._turns.order(oldest_first, lambda queued: queued.coordinator)
 
-    def _before_s(self, due: Due) -> float:
-        """Returns how long it takes until ``due`` can begin."""
-        return self._left_s + sum(self._expected_s(one) for one in takewhile(lambda one: one is not due, self._ordered()))
+    def _wait_s(self, queued: QueuedRound) -> float:
+        """Returns how long it takes until ``queued`` can begin."""
+        return self._left_s + sum(
+            self._expected_s(other) for other in takewhile(lambda other: other is not queued, self._in_order())
+        )
 
     @property
     def _left_s(self) -> float:

@@ -1,12 +1,11 @@
 """A committee member judges the reasons for which a coordinator leaves nodes out of a round.
 
-It takes no word for what it can know itself: that a node answers it, that the telemetry said to be missing is here, that
-nobody asked it for the keys of an offer said to be refused. A reason that comes from an earlier round counts only for members
-that were asked in that round, of the same workload, and for as long as one more round may take: so that a coordinator that wants
-to keep a node out has to let it take part in between.
+It checks what it can know itself: whether the node answers, whether the missing telemetry is here, and whether the coordinator
+asked for the keys of the refused offer. A reason from an earlier round counts only if this member was asked in that round, for
+the same workload, and only for as long as one more round may take. So a coordinator cannot keep a node out for good.
 
-Some reasons a coordinator can bring about. They are enough to leave a node out, and take it from the company of the others
-(:func:`is_certain`).
+A coordinator can provoke some reasons. These are enough to exclude a node, but do not lower the number of strangers that a round
+has to ask (:func:`is_certain`).
 """
 
 from collections.abc import Collection, Mapping
@@ -17,7 +16,7 @@ from veil.placement import reasons
 from veil.placement.local import Local
 from veil.placement.refusals import is_refusal, lacks_room
 from veil.placement.rules.apart import LEFT_OUT_AS
-from veil.placement.rules.reach import NARROW, beyond
+from veil.placement.rules.reach import NARROW, nodes_beyond
 from veil.types import Digest, ObjectId, PeerId, RoundId
 from veil.wire.placement.rounds import DrawnOpen, Exclusion, Exclusions, Open, Withheld
 from veil.wire.signed import Signed, open_signed
@@ -34,7 +33,7 @@ class EarlierRound:
     held: Mapping[PeerId, Digest]
     """Digests of the telemetry of that round which has come here."""
     named: frozenset[PeerId]
-    """The candidates that this member itself named when it withheld its part."""
+    """The candidates that this member blamed when it withheld its part."""
     released: bool
     """True if this member gave its part, or nothing about the round kept it from that.
 
@@ -44,46 +43,48 @@ class EarlierRound:
     """Nodes that the round decided for and whose keys this member was asked for."""
 
 
-def read_exclusions(local: Local, opened: Open, signed: Signed, by: PeerId) -> tuple[Exclusion, ...]:
+def read_exclusions(local: Local, opened: Open, signed: Signed, coordinator: PeerId) -> tuple[Exclusion, ...]:
     """Returns a reason for each node that ``opened`` leaves out. Raises SignatureInvalid or WireInvalid."""
-    exclusions = open_signed(signed, local.cluster, Exclusions, by=by)
-    named = tuple(exclusion.peer for exclusion in exclusions.exclusions)
-    if exclusions.round != opened.round or named != opened.excluded:
+    exclusions = open_signed(signed, local.cluster, Exclusions, by=coordinator)
+    peers = tuple(exclusion.peer for exclusion in exclusions.exclusions)
+    if exclusions.round != opened.round or peers != opened.excluded:
         raise WireInvalid("the exclusions belong to another round, or do not match the nodes that the opening leaves out")
     return exclusions.exclusions
 
 
 def is_founded(
-    exclusion: Exclusion, opened: Open, known: Mapping[RoundId, EarlierRound], local: Local, committee: tuple[bytes, ...]
+    exclusion: Exclusion, opened: Open, earlier_rounds: Mapping[RoundId, EarlierRound], local: Local, committee: tuple[bytes, ...]
 ) -> bool:
-    """True unless this member knows better than the exclusion says, or would have to know of its reason and does not."""
+    """True if this member can confirm the reason for an exclusion."""
     if exclusion.reason == reasons.GONE:
         return local.is_gone(PeerId(exclusion.peer))
     if exclusion.reason in NARROW:
-        return exclusion.peer in beyond(local.view, ObjectId(opened.object_id), NARROW[exclusion.reason])
+        return exclusion.peer in nodes_beyond(local.view, ObjectId(opened.object_id), NARROW[exclusion.reason])
     if exclusion.reason in LEFT_OUT_AS.values():
         return isinstance(opened, DrawnOpen)  # only such a round is judged for company; the number of these is checked apart
-    earlier = known.get(RoundId(exclusion.round))
-    if earlier is None or not _is_before(earlier, opened, local):
+    earlier = earlier_rounds.get(RoundId(exclusion.round))
+    if earlier is None or not _is_recent_predecessor(earlier, opened, local):
         return False
-    peer, drawn = PeerId(exclusion.peer), isinstance(opened, DrawnOpen)
+    peer, is_drawn = PeerId(exclusion.peer), isinstance(opened, DrawnOpen)
     if peer not in earlier.commits:
         return False
     if exclusion.reason == reasons.REFUSED:
-        return peer in earlier.chosen or (is_refusal(exclusion, local.cluster) if drawn else not earlier.released)
+        return peer in earlier.chosen or (is_refusal(exclusion, local.cluster) if is_drawn else not earlier.released)
     if exclusion.reason not in reasons.SPOILT:
         return False
     if peer in earlier.named:
         return True
     if exclusion.reason == reasons.TELEMETRY_MISSING:
         missing = earlier.held.get(peer) != earlier.commits[peer]
-        return missing and (not drawn or _says(exclusion, local, committee))
-    return _says(exclusion, local, committee)
+        return missing and (not is_drawn or _has_member_statement(exclusion, local, committee))
+    return _has_member_statement(exclusion, local, committee)
 
 
-def is_certain(exclusion: Exclusion, known: Mapping[RoundId, EarlierRound], used_up: Collection[PeerId], local: Local) -> bool:
+def is_certain(
+    exclusion: Exclusion, earlier_rounds: Mapping[RoundId, EarlierRound], used_up: Collection[PeerId], local: Local
+) -> bool:
     """True if a founded reason is the node's own doing: no coordinator, and no other member, can have brought it about."""
-    peer, earlier = PeerId(exclusion.peer), known.get(RoundId(exclusion.round))
+    peer, earlier = PeerId(exclusion.peer), earlier_rounds.get(RoundId(exclusion.round))
     match exclusion.reason:
         case reasons.GONE:
             return True
@@ -94,7 +95,7 @@ def is_certain(exclusion: Exclusion, known: Mapping[RoundId, EarlierRound], used
     return peer in used_up
 
 
-def _is_before(earlier: EarlierRound, opened: Open, local: Local) -> bool:
+def _is_recent_predecessor(earlier: EarlierRound, opened: Open, local: Local) -> bool:
     """True if the earlier round was of the same workload, generation and epoch, and is not long over."""
     before = earlier.open
     same = (before.object_id, before.generation, before.epoch) == (opened.object_id, opened.generation, opened.epoch)
@@ -102,12 +103,15 @@ def _is_before(earlier: EarlierRound, opened: Open, local: Local) -> bool:
     return same and recent and before.round != opened.round
 
 
-def _says(exclusion: Exclusion, local: Local, committee: tuple[bytes, ...]) -> bool:
-    """True if a committee member says so in writing: what one member has seen, others need not have."""
+def _has_member_statement(exclusion: Exclusion, local: Local, committee: tuple[bytes, ...]) -> bool:
+    """True if the exclusion has a committee member's signed statement of its reason.
+
+    Other members may not have seen the cause.
+    """
     if exclusion.word is None or exclusion.word.signer not in committee:
         return False
     try:
-        word = open_signed(exclusion.word, local.cluster, Withheld)
+        statement = open_signed(exclusion.word, local.cluster, Withheld)
     except (SignatureInvalid, WireInvalid):
         return False
-    return (word.round, word.reason) == (exclusion.round, exclusion.reason) and exclusion.peer in word.peers
+    return (statement.round, statement.reason) == (exclusion.round, exclusion.reason) and exclusion.peer in statement.peers

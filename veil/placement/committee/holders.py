@@ -5,8 +5,8 @@ silent. No leaf outranks another here, because any of a shard's coordinators can
 asks all nodes, and gives no key before they have answered or had the time to. Only the holders of replicas that run at most once
 are durable (:mod:`veil.placement.committee.single_runs`).
 
-Nodes have three cadences for that answer. A holder counts as silent after ``lease_s`` - ``renew_s``, so failover waits no
-longer than the coordinator's lease.
+Nodes have three times ``renew_s`` for that answer. A holder counts as silent after ``lease_s`` - ``renew_s``, so failover waits
+no longer than the coordinator's lease.
 
 The member answers a new claim with its endorsement (:mod:`veil.placement.committee.endorser`), until the holder shows that. Where
 the cluster requires endorsements, a claim that the member has no ground to endorse keeps no other node from the replica.
@@ -24,7 +24,7 @@ from veil.placement.local import Local
 from veil.placement.log.bindings import is_bound
 from veil.placement.log.leaves import key_of
 from veil.placement.ports import SingleRunRecord
-from veil.placement.rules.eligibility import anchored
+from veil.placement.rules.eligibility import find_workload
 from veil.placement.rules.numbers import may_stay_above
 from veil.types import ObjectId, PeerId
 from veil.wire.codec import encode
@@ -42,7 +42,7 @@ from veil.wire.placement.holders import (
 from veil.wire.placement.rounds import AnyBound, Bound, Leaf, Open
 
 LISTEN_RENEWALS = 3
-"""How many cadences a member that has just begun waits for nodes that do not answer its probes."""
+"""For how many ``renew_s`` a member that has just started waits for nodes that do not answer its probes."""
 
 JUDGED_AGAIN_MAX = 64
 """How many older claims without a ground are judged again with one announcement, so that false ones cost little."""
@@ -62,7 +62,7 @@ class _Holder:
     unsigned: dict[Leaf, None] = field(default_factory=dict)
     """The claims for which this member has no ground yet, in the order in which they are judged again."""
     awaited: set[Leaf] = field(default_factory=set)
-    """Those of them that it has granted: their replicas wait to start."""
+    """The unsigned claims that this member has granted: their replicas wait to start."""
     unsent: list[Leaf] = field(default_factory=list)
     """The endorsed claims that lacked this member's signature at the last announcement."""
     granted: set[Leaf] = field(default_factory=set)
@@ -80,17 +80,17 @@ class KnownHolders:
         self.endorser = Endorser(local)
         self._holders: dict[PeerId, _Holder] = {}
         self._of_workload: dict[bytes, dict[bytes, AnyBound]] = {}
-        """The same proofs, by workload and name."""
-        self._agreed: set[PeerId] = set()
-        """The nodes whose whole list has been here."""
+        """The proofs of all announced claims, by workload and name."""
+        self._synced: set[PeerId] = set()
+        """The nodes whose complete list of claims has arrived at least once."""
         self._listen_until_s: float | None = None
-        """None while this node is in no committee."""
+        """Until when this member waits for nodes' first announcements; None while it is in no committee."""
         self._probe_s = float("-inf")
         self._sure_s = float("inf")
         """From when a holder that this member has not heard counts as silent."""
 
     def on_holding(self, sender: PeerId, holding: Holding) -> HoldingHeard:
-        """Takes an announcement. Its proofs are judged when a round asks, because this node's view may be behind."""
+        """Records an announcement. Its proofs are judged when a round asks, because this node's view may be behind."""
         if self.local.peer not in self.local.committee():
             return HoldingHeard(agrees=False)
         holder = self._holders.setdefault(sender, _Holder())
@@ -98,18 +98,18 @@ class KnownHolders:
         holder.wants_endorsements = isinstance(holding, EndorsedHolding)
         for name in list(holder.claims) if holding.whole else holding.dropped:
             self._drop(holder, name)
-        shown, moving = (holding.endorsements, holding.moving) if isinstance(holding, EndorsedHolding) else ((), ())
-        for claim in map(ReplicaClaim, holding.added, chain(shown, repeat(UNENDORSED))):
+        endorsements, moving = (holding.endorsements, holding.moving) if isinstance(holding, EndorsedHolding) else ((), ())
+        for claim in map(ReplicaClaim, holding.added, chain(endorsements, repeat(UNENDORSED))):
             if claim.leaf.peer == sender and len(holder.claims) < HELD_MAX:
                 self._add(holder, claim)
         holder.moving = {holder.claims[name].leaf for name in moving if name in holder.claims}
-        self._settle(holder, [bound.leaf for bound in holding.added])
+        self._review_claims(holder, [bound.leaf for bound in holding.added])
         self._single_runs.free(sender, holding.freed)
         self._record_single_runs(holder)
         self._single_runs.note_success(sender, holding.succeeded)
         agrees = digest_of(holder.claims) == holding.digest
         if agrees:
-            self._agreed.add(sender)
+            self._synced.add(sender)
         return HoldingHeard(agrees=agrees)
 
     def _add(self, holder: _Holder, claim: ReplicaClaim) -> None:
@@ -122,12 +122,12 @@ class KnownHolders:
         for name in list(holder.unjudged):
             bound = holder.claims[name].bound
             counts = bound.leaf in holder.signatures or not needs_endorsements(self.local.view)
-            if counts and self._single_runs.take(bound):
+            if counts and self._single_runs.record(bound):
                 holder.unjudged.remove(name)
 
     # endorsements
 
-    def _settle(self, holder: _Holder, added: Sequence[Leaf]) -> None:
+    def _review_claims(self, holder: _Holder, added: Sequence[Leaf]) -> None:
         """Judges the new claims and some older ones, and finds the signatures that their holder lacks."""
         claims = holder.by_leaf = {claim.leaf: claim for claim in holder.claims.values()}
         holder.signatures = {leaf: signature for leaf, signature in holder.signatures.items() if leaf in claims}
@@ -194,9 +194,9 @@ class KnownHolders:
     def on_question(self, sender: PeerId, question: HolderQuestion) -> Effects:
         """Confirms a claim that this member hears, if it hears no other to the replica, or has granted this one last."""
         leaf, holder = question.leaf, self._holders.get(PeerId(question.leaf.peer))
-        if self.is_listening or holder is None or leaf not in holder.signatures or not self._answers(leaf):
+        if self.is_listening or holder is None or leaf not in holder.signatures or not self._is_active(leaf):
             return []
-        is_sure = self.local.now() >= self._sure_s and not any(map(self._answers, self._rivals(leaf)))
+        is_sure = self.local.now() >= self._sure_s and not any(map(self._is_active, self._rivals(leaf)))
         return [self.local.send(sender, HolderConfirmed(question=question))] if is_sure or leaf in holder.granted else []
 
     def _rivals(self, leaf: Leaf) -> list[Leaf]:
@@ -206,11 +206,11 @@ class KnownHolders:
 
     # who holds what
 
-    def would_forget(self, won: Leaf) -> bool:
+    def would_forget(self, winning_leaf: Leaf) -> bool:
         """True if the replica runs at most once, and this member's journal does not name its winner yet."""
-        if (holder := self._holders.get(PeerId(won.peer))) is not None:
+        if (holder := self._holders.get(PeerId(winning_leaf.peer))) is not None:
             self._record_single_runs(holder)
-        return self._single_runs.lacks(won)
+        return self._single_runs.lacks(winning_leaf)
 
     def _drop(self, holder: _Holder, name: bytes) -> None:
         holder.unjudged.discard(name)
@@ -226,7 +226,7 @@ class KnownHolders:
         self._single_runs.tick()
         self.endorser.tick()
         if self.local.peer not in self.local.committee():
-            self._listen_until_s, self._agreed = None, set()
+            self._listen_until_s, self._synced = None, set()
             return []
         if self._listen_until_s is None:
             self._listen_until_s = now + LISTEN_RENEWALS * settings.renew_s
@@ -234,52 +234,63 @@ class KnownHolders:
         if now < self._probe_s or not self.is_listening:
             return []
         self._probe_s = now + settings.bound_retry_s
-        return [ProbePeer(peer) for peer in self._unheard()]
+        return [ProbePeer(peer) for peer in self._unsynced_peers()]
 
     @property
     def is_listening(self) -> bool:
         """True while a node that answers may hold replicas of which this member has not heard."""
-        return self._listen_until_s is None or (self.local.now() < self._listen_until_s and bool(self._unheard()))
+        return self._listen_until_s is None or (self.local.now() < self._listen_until_s and bool(self._unsynced_peers()))
 
-    def _unheard(self) -> list[PeerId]:
-        return [row.peer for row in self.local.view.nodes() if row.is_member and row.peer not in self._agreed]
+    def _unsynced_peers(self) -> list[PeerId]:
+        return [row.peer for row in self.local.view.nodes() if row.is_member and row.peer not in self._synced]
 
     def held_before(self, opened: Open) -> tuple[int, ...]:
         """Returns the replicas of a round that need no place, because of what other rounds have placed."""
-        return self._held(opened, opened.replicas, lambda leaf: leaf.round != opened.round)
+        return self._held_replicas(opened, opened.replicas, lambda leaf: leaf.round != opened.round)
 
     def ended_before(self, opened: Open) -> tuple[tuple[int, bool], ...]:
         """Returns the round's replicas that run at most once and whose holder is gone, each with whether it had succeeded."""
-        heard = {one.leaf for one in self._of_workload.get(opened.object_id, {}).values() if self._answers(one.leaf)}
-        gone = (one.leaf for one in self._single_runs.of(opened.object_id) if one.leaf not in heard and not self.is_listening)
-        asked = (leaf for leaf in gone if leaf.generation == opened.generation and leaf.replica in opened.replicas)
-        return tuple({leaf.replica: leaf in self._single_runs.succeeded for leaf in asked}.items())
+        active = {bound.leaf for bound in self._of_workload.get(opened.object_id, {}).values() if self._is_active(bound.leaf)}
+        gone = (
+            bound.leaf
+            for bound in self._single_runs.proofs_of(opened.object_id)
+            if bound.leaf not in active and not self.is_listening
+        )
+        in_round = (leaf for leaf in gone if leaf.generation == opened.generation and leaf.replica in opened.replicas)
+        return tuple({leaf.replica: leaf in self._single_runs.succeeded for leaf in in_round}.items())
 
-    def is_held_by_another(self, won: Leaf) -> bool:
-        """True if the replica of ``won`` needs no place, because of what other nodes or other replicas hold."""
-        return bool(self._held(won, (won.replica,), lambda leaf: (leaf.peer, leaf.replica) != (won.peer, won.replica)))
+    def is_held_by_another(self, winning_leaf: Leaf) -> bool:
+        """True if the replica of ``winning_leaf`` needs no place, because of what other nodes or other replicas hold."""
+        return bool(
+            self._held_replicas(
+                winning_leaf,
+                (winning_leaf.replica,),
+                lambda leaf: (leaf.peer, leaf.replica) != (winning_leaf.peer, winning_leaf.replica),
+            )
+        )
 
-    def _held(self, template: Open | Leaf, replicas: Sequence[int], counts: Callable[[Leaf], bool]) -> tuple[int, ...]:
-        """A number without a holder needs no place either while a higher number runs in its stead.
+    def _held_replicas(self, template: Open | Leaf, replicas: Sequence[int], counts: Callable[[Leaf], bool]) -> tuple[int, ...]:
+        """Returns those of ``replicas`` that need no place, judged by the leaves for which ``counts`` is true.
 
-        Each winner's keys ask this, so the proofs of other numbers are judged only if they can make the count full.
+        A replica needs none if it has a holder, or if a higher number runs in its stead. Every key request calls this, so it
+        verifies the proofs of other numbers only if they could make the workload complete.
         """
         proofs = self._of_workload.get(template.object_id, {}).values()
 
-        def held_by(bounds: Iterable[AnyBound], holds: Callable[[Leaf], bool] = self._answers) -> set[int]:
+        def held_by(bounds: Iterable[AnyBound], holds: Callable[[Leaf], bool] = self._is_active) -> set[int]:
             rivals = (bound for bound in bounds if bound.leaf.generation == template.generation and counts(bound.leaf))
             return {bound.leaf.replica for bound in rivals if holds(bound.leaf) and is_bound(self.local, bound)}
 
         held = held_by([bound for bound in proofs if bound.leaf.replica in replicas])
-        held |= held_by(self._single_runs.of(template.object_id), lambda leaf: leaf.replica in replicas)
+        held |= held_by(self._single_runs.proofs_of(template.object_id), lambda leaf: leaf.replica in replicas)
         free = [replica for replica in replicas if replica not in held]
-        found = anchored(self.local.view, ObjectId(template.object_id))
-        if found is not None and len(proofs) + len(free) > found.envelope.replicas and may_stay_above(found):
+        workload = find_workload(self.local.view, ObjectId(template.object_id))
+        if workload is not None and len(proofs) + len(free) > workload.envelope.replicas and may_stay_above(workload):
             held = held_by(proofs)
-            free = free[: max(0, found.envelope.replicas - len(held))] if held else free
+            free = free[: max(0, workload.envelope.replicas - len(held))] if held else free
         return tuple(replica for replica in replicas if replica not in free)
 
-    def _answers(self, leaf: Leaf) -> bool:
+    def _is_active(self, leaf: Leaf) -> bool:
         return self._is_heard(leaf) and leaf not in self._holders[PeerId(leaf.peer)].moving and self._counts(leaf)
 
     def _counts(self, leaf: Leaf) -> bool:

@@ -13,8 +13,8 @@ from veil.errors import CiphertextInvalid, FheUnavailable, SignatureInvalid, Sto
 from veil.monitoring import metrics, traces
 from veil.placement import reasons
 from veil.placement.committee.allowance import Allowance
-from veil.placement.committee.checks import MEMBER_CHECKS, Case, Check, Objection, Search, first_finding
-from veil.placement.committee.evaluations import Due, EvaluationQueue
+from veil.placement.committee.checks import MEMBER_CHECKS, Case, Check, CommitSearch, Objection, first_objection
+from veil.placement.committee.evaluations import EvaluationQueue, QueuedRound
 from veil.placement.committee.exclusions import EarlierRound, read_exclusions
 from veil.placement.committee.pads import HeldPads, MissingPad
 from veil.placement.committee.releases import release_of
@@ -25,7 +25,7 @@ from veil.placement.messages import COVER_ROUND, read_commits, read_opening, rea
 from veil.placement.ports import AskedTable, EpochParts, SpentRounds
 from veil.placement.promises import candidate_limit
 from veil.placement.rules.draws import DECISIONS_COUNT_S, Places, has_due_form, places_of
-from veil.placement.rules.eligibility import anchored
+from veil.placement.rules.eligibility import find_workload
 from veil.placement.settings import DIGESTS_REMEMBERED_MAX, ROUNDS_HELD_MAX, ROUNDS_PER_CANDIDATE_MAX, TELEMETRY_PASSED_MAX
 from veil.store.journal import SpentRound
 from veil.types import Digest, Epoch, ObjectId, PeerId, RoundId, Shard, Term, namespace_of
@@ -80,18 +80,18 @@ class CommitteeMember:
         self._chosen = chosen
         self._held_before = held_before
         self.ended_before: Callable[[Open], tuple[tuple[int, bool], ...]] = lambda opened: ()
-        """Names those of them that run at most once, and whose holder is gone."""
+        """Returns the round's replicas that run at most once and whose holder is gone, each with whether it succeeded."""
         self._telemetry: OrderedDict[tuple[PeerId, RoundId], bytes] = OrderedDict()
         self._rounds_of: dict[PeerId, list[RoundId]] = {}
         """The rounds of each candidate's telemetry, oldest first."""
-        self._padded: dict[tuple[PeerId, RoundId], Digest] = {}
+        self._pad_names: dict[tuple[PeerId, RoundId], Digest] = {}
         """The pads under which telemetry came, by name."""
         self._unread: OrderedDict[tuple[PeerId, RoundId], tuple[Telemetry, Signed]] = OrderedDict()
         """Differences under pads that are not here yet."""
-        self._used: OrderedDict[Digest, tuple[PeerId, RoundId]] = OrderedDict()
+        self._first_uses: OrderedDict[Digest, tuple[PeerId, RoundId]] = OrderedDict()
         self._requests: OrderedDict[RoundId, Request] = OrderedDict()
-        self._signed: OrderedDict[tuple[PeerId, RoundId], Signed] = OrderedDict()
-        self._searches: OrderedDict[RoundId, Search] = OrderedDict()
+        self._signed_telemetry: OrderedDict[tuple[PeerId, RoundId], Signed] = OrderedDict()
+        self._searches: OrderedDict[RoundId, CommitSearch] = OrderedDict()
         self._evaluations = EvaluationQueue(local)
 
     # telemetry
@@ -102,22 +102,22 @@ class CommitteeMember:
         if parts is None or round == COVER_ROUND or (signer, round) in self._telemetry:
             return []
         try:
-            read = self._pads.read(parts, signer, telemetry.vector)
+            reading = self._pads.read(parts, signer, telemetry.vector)
         except (CiphertextInvalid, WireInvalid):
             log.warning("malformed telemetry from %s", signer.hex()[:16])
             return []
-        self._signed[signer, round] = signed
-        if isinstance(read, MissingPad):
+        self._signed_telemetry[signer, round] = signed
+        if isinstance(reading, MissingPad):
             self._unread[signer, round] = (telemetry, signed)
-            self._forget(signer)
-            return self._pads.look_for(signer, telemetry.epoch, read.batch)
-        self._telemetry[signer, round] = read.vector
+            self._trim(signer)
+            return self._pads.look_for(signer, telemetry.epoch, reading.batch)
+        self._telemetry[signer, round] = reading.vector
         self._rounds_of.setdefault(signer, []).append(round)
-        self._used.setdefault(sha256(read.vector), (signer, round))
-        if (pad := read.pad_name(self._rounds.used_by)) is not None:
-            self._padded[signer, round] = pad
-            self._used.setdefault(pad, (signer, round))
-        self._forget(signer)
+        self._first_uses.setdefault(sha256(reading.vector), (signer, round))
+        if (pad := reading.pad_name(self._rounds.used_by)) is not None:
+            self._pad_names[signer, round] = pad
+            self._first_uses.setdefault(pad, (signer, round))
+        self._trim(signer)
         request = self._requests.get(round)
         is_whole = request is not None and all((peer, round) in self._telemetry for peer in request.commits)
         return self._advance(request) if request and is_whole else []
@@ -131,18 +131,18 @@ class CommitteeMember:
             for effect in self.on_telemetry(signer, telemetry, signed)
         ]
 
-    def _forget(self, signer: PeerId) -> None:
-        own = self._rounds_of.get(signer, [])
-        for round in [round for round in own if not self._is_awaited(round)][:-ROUNDS_PER_CANDIDATE_MAX]:
-            own.remove(round)
+    def _trim(self, signer: PeerId) -> None:
+        rounds = self._rounds_of.get(signer, [])
+        for round in [round for round in rounds if not self._is_awaited(round)][:-ROUNDS_PER_CANDIDATE_MAX]:
+            rounds.remove(round)
             self._telemetry.pop((signer, round), None)
-            self._padded.pop((signer, round), None)
+            self._pad_names.pop((signer, round), None)
         while len(self._unread) > TELEMETRY_PASSED_MAX:
             self._unread.popitem(last=False)
-        while len(self._signed) > TELEMETRY_PASSED_MAX:
-            self._signed.popitem(last=False)
-        while len(self._used) > DIGESTS_REMEMBERED_MAX:
-            self._used.popitem(last=False)
+        while len(self._signed_telemetry) > TELEMETRY_PASSED_MAX:
+            self._signed_telemetry.popitem(last=False)
+        while len(self._first_uses) > DIGESTS_REMEMBERED_MAX:
+            self._first_uses.popitem(last=False)
         while len(self._searches) > ROUNDS_HELD_MAX:
             self._searches.popitem(last=False)
         while len(self._requests) > ROUNDS_HELD_MAX:
@@ -155,13 +155,13 @@ class CommitteeMember:
 
     def _forget_request(self) -> None:
         """Forgets the oldest request of the coordinator that has most here, so that no flood drives out what others asked."""
-        asked = Counter(entry.coordinator for entry in self._requests.values())
-        most = max(asked, key=lambda peer: asked[peer])
-        oldest = next(round for round, entry in self._requests.items() if entry.coordinator == most)
+        counts = Counter(entry.coordinator for entry in self._requests.values())
+        busiest = max(counts, key=lambda peer: counts[peer])
+        oldest = next(round for round, entry in self._requests.items() if entry.coordinator == busiest)
         self._evaluations.drop(oldest)
         del self._requests[oldest]
 
-    # what has not come
+    # missing commitments and telemetry
 
     def on_missing(self, sender: PeerId, missing: MissingContents) -> Effects:
         """Looks for commitments that a coordinator lacks, or gives another member the telemetry that it lacks."""
@@ -171,14 +171,14 @@ class CommitteeMember:
             return []
         peers = [PeerId(peer) for peer in missing.peers if peer in opened.candidates]
         if missing.what == "telemetry":
-            held = [self._signed.get((peer, round)) for peer in peers] if sender in parts.key_epoch.committee else []
+            held = [self._signed_telemetry.get((peer, round)) for peer in peers] if sender in parts.key_epoch.committee else []
             return [self.local.send(sender, Passed(message=signed)) for signed in held if signed is not None]
         shard, term = Shard(opened.shard), Term(opened.term)
-        ranked = sender == missing.open.signer and self.local.ranking.may_coordinate(sender, shard, term)
-        if not ranked or round in self._searches or not self.local.takes(opened):
+        is_ranked = sender == missing.open.signer and self.local.ranking.may_coordinate(sender, shard, term)
+        if not is_ranked or round in self._searches or not self.local.accepts_opening(opened):
             return []
-        self._searches[round] = Search(sender, self.local.now(), frozenset(peers))
-        self._forget(sender)
+        self._searches[round] = CommitSearch(sender, self.local.now(), frozenset(peers))
+        self._trim(sender)
         return [self.local.send(peer, Passed(message=missing.open)) for peer in peers]
 
     def on_commit(self, signer: PeerId, commit: Commit, signed: Signed) -> Effects:
@@ -194,13 +194,13 @@ class CommitteeMember:
 
         So a candidate that served only some members has served all.
 
-        The candidates get the inputs, too: who lacks them was not told by the coordinator to send anything.
+        The candidates get the inputs, too: a candidate sends nothing until it has them.
         """
-        if entry.looked or self.local.now() < entry.begun_s + self.local.settings.telemetry_s / 3:
+        if entry.has_asked_members or self.local.now() < entry.begun_s + self.local.settings.telemetry_s / 3:
             return []
-        entry.looked = True
-        committee = self.local.parts_of(entry.open.epoch)
-        others = [committee.key_epoch.committee[member - 1] for member in entry.request.members] if committee else []
+        entry.has_asked_members = True
+        parts = self.local.parts_of(entry.open.epoch)
+        others = [parts.key_epoch.committee[member - 1] for member in entry.request.members] if parts else []
         missing = MissingContents(open=entry.request.open, what="telemetry", peers=tuple(peers))
         passed: Effects = [self.local.send(peer, Passed(message=entry.request.inputs)) for peer in peers]
         return passed + [self.local.send(PeerId(peer), missing) for peer in others if peer != self.local.peer]
@@ -219,20 +219,20 @@ class CommitteeMember:
             return []
         round = RoundId(opened.round)
         if not has_due_form(self.local.view, opened):  # any node can give that form the ID of another's round
-            return [self._withheld(sender, round, OUTDATED)]
-        known = self._requests.get(round)
-        if known is not None and known.request == request:
-            return [known.answer] if known.answer else []
-        if known is not None and set(request.members) < set(known.request.members):
+            return [self._send_withheld(sender, round, OUTDATED)]
+        previous = self._requests.get(round)
+        if previous is not None and previous.request == request:
+            return [previous.answer] if previous.answer else []
+        if previous is not None and set(request.members) < set(previous.request.members):
             return []
-        if known is not None and (known.request.open, known.request.inputs) != (request.open, request.inputs):
-            return [self._withheld(sender, round, Objection(reasons.ROUND_SPENT, "the round was opened differently before"))]
+        if previous is not None and (previous.request.open, previous.request.inputs) != (request.open, request.inputs):
+            return [self._send_withheld(sender, round, Objection(reasons.ROUND_SPENT, "the round was opened differently before"))]
         now = self.local.now()
-        deadline, until = now + self.local.settings.telemetry_s, now + self.local.settings.release_s
-        result = known.result if known else b""
-        entry = Request(sender, request, opened, inputs, commits, exclusions, now, deadline, until, result=result)
+        deadline_s, until_s = now + self.local.settings.telemetry_s, now + self.local.settings.release_s
+        result = previous.result if previous else b""
+        entry = Request(sender, request, opened, inputs, commits, exclusions, now, deadline_s, until_s, result=result)
         self._requests[round] = entry
-        self._forget(sender)
+        self._trim(sender)
         return self._advance(entry)
 
     def request_of(self, round: RoundId) -> Request | None:
@@ -248,13 +248,13 @@ class CommitteeMember:
         """Returns how long an evaluation took of late; 0 before the first."""
         return self._evaluations.usual_s
 
-    def on_content(self, wanted: Digest, content: bytes | None) -> Effects:
+    def on_content(self, demand_digest: Digest, content: bytes | None) -> Effects:
         """Takes a demand that was fetched; ``content`` is None when no node had it."""
         if content is None:
             return []
-        entries = [entry for entry in self._requests.values() if entry.open.demand == wanted]
+        entries = [entry for entry in self._requests.values() if entry.open.demand == demand_digest]
         if entries:
-            self.local.demands.keep(wanted, content)
+            self.local.demands.keep(demand_digest, content)
         return [effect for entry in entries for effect in self._advance(entry)]
 
     def look_again(self) -> Effects:
@@ -262,18 +262,18 @@ class CommitteeMember:
         return [effect for entry in list(self._requests.values()) for effect in self._advance(entry)]
 
     def on_over(self, sender: PeerId, over: Over) -> Effects:
-        """Abandons a round whose coordinator does not wait any more: nothing is evaluated or decrypted for it."""
+        """Abandons a round whose coordinator no longer waits: nothing is evaluated or decrypted for it."""
         entry = self._requests.get(RoundId(over.round))
         if entry is not None and entry.coordinator == sender and entry.state is not RequestState.ANSWERED:
             log.info("round %s abandoned", over.round.hex()[:8])
             metrics.ROUNDS.labels("member", "Abandoned").inc()
-            entry.state, entry.let_off, entry.until_s = RequestState.ANSWERED, True, self.local.now()
+            entry.state, entry.is_excused, entry.until_s = RequestState.ANSWERED, True, self.local.now()
             self._evaluations.drop(RoundId(over.round))
         return []
 
     def on_evaluator_free(self, round: RoundId) -> Effects:
         """Begins the next evaluation once that of ``round`` has ended, well or not."""
-        self._evaluations.ended(round)
+        self._evaluations.note_end(round)
         return self._evaluate_next()
 
     def on_evaluated(self, round: RoundId, result: bytes | None) -> Effects:
@@ -285,17 +285,17 @@ class CommitteeMember:
         if entry.state is RequestState.CHECKING:
             return effects
         if result is None:
-            return effects + self._answer(entry, Objection(reasons.FHE_UNAVAILABLE, "the evaluator failed"))
+            return effects + self._withhold(entry, Objection(reasons.FHE_UNAVAILABLE, "the evaluator failed"))
         return effects + self._release(entry)
 
-    # how a request goes on
+    # the steps of a request
 
-    def _case(self, entry: Request) -> Case | None:
+    def _make_case(self, entry: Request) -> Case | None:
         parts = self.local.parts_of(entry.open.epoch) or self.local.epoch
         if parts is None:
             return None
         pads = self._pads_of(entry)
-        named = (*entry.commits.values(), *pads.values())
+        digests = (*entry.commits.values(), *pads.values())
         return Case(
             local=self.local,
             parts=parts,
@@ -304,54 +304,56 @@ class CommitteeMember:
             inputs=entry.inputs,
             coordinator=entry.coordinator,
             commits=entry.commits,
-            held=self._held(entry),
+            held=self._telemetry_digests(entry),
             pads=pads,
-            used={digest: user for digest in named if (user := self._user_of(digest)) is not None},
+            used={digest: user for digest in digests if (user := self._user_of(digest)) is not None},
             exclusions=entry.exclusions,
-            earlier=self._earlier(entry.exclusions),
+            earlier=self._earlier_rounds(entry.exclusions),
             search=self._searches.get(RoundId(entry.open.round)),
-            decided=lambda: self._rounds.decided_since(ObjectId(entry.open.object_id), self.local.wall_s() - DECISIONS_COUNT_S),
-            used_up=frozenset(self._used_up(entry, parts)),
+            recent_decisions=lambda: self._rounds.decided_since(
+                ObjectId(entry.open.object_id), self.local.wall_s() - DECISIONS_COUNT_S
+            ),
+            used_up=frozenset(self._exhausted_peers(entry, parts)),
             held_before=self._held_before(entry.open),
         )
 
-    def _used_up(self, entry: Request, parts: EpochParts) -> Iterator[PeerId]:
+    def _exhausted_peers(self, entry: Request, parts: EpochParts) -> Iterator[PeerId]:
         """Yields the nodes left out because the epoch allows no more decisions about them, as far as this member's count agrees.
 
         Others may have decrypted more, or less: half the number is enough here.
         """
-        most = candidate_limit(self.local.view.policy(), padded=parts.encryptor.pads_demands)
+        limit = candidate_limit(self.local.view.policy(), padded=parts.encryptor.pads_demands)
         for exclusion in entry.exclusions:
             peer = PeerId(exclusion.peer)
             spent = exclusion.reason == reasons.BUDGET_EXHAUSTED
-            if spent and most is not None and 2 * self._rounds.decisions(Epoch(entry.open.epoch), peer) >= most:
+            if spent and limit is not None and 2 * self._rounds.decisions(Epoch(entry.open.epoch), peer) >= limit:
                 yield peer
 
-    def _held(self, entry: Request) -> dict[PeerId, Digest]:
-        """Returns the digests of the telemetry of its candidates that is here."""
+    def _telemetry_digests(self, entry: Request) -> dict[PeerId, Digest]:
+        """Returns the digests of the round's telemetry that has arrived, by candidate."""
         round = RoundId(entry.open.round)
-        held = {peer: vector for peer in entry.commits if (vector := self._telemetry.get((peer, round))) is not None}
-        return {peer: sha256(vector) for peer, vector in held.items()}
+        vectors = {peer: vector for peer in entry.commits if (vector := self._telemetry.get((peer, round))) is not None}
+        return {peer: sha256(vector) for peer, vector in vectors.items()}
 
     def _pads_of(self, entry: Request) -> dict[PeerId, Digest]:
         """Returns the names of the pads under which its candidates' telemetry came."""
         round = RoundId(entry.open.round)
-        return {peer: pad for peer in entry.commits if (pad := self._padded.get((peer, round))) is not None}
+        return {peer: pad for peer in entry.commits if (pad := self._pad_names.get((peer, round))) is not None}
 
-    def _earlier(self, exclusions: Sequence[Exclusion]) -> dict[RoundId, EarlierRound]:
+    def _earlier_rounds(self, exclusions: Sequence[Exclusion]) -> dict[RoundId, EarlierRound]:
         """Returns what this member knows of the rounds that are given as reasons and in which it was asked."""
-        named = {RoundId(exclusion.round) for exclusion in exclusions}
+        rounds = {RoundId(exclusion.round) for exclusion in exclusions}
         return {
             round: EarlierRound(
                 open=entry.open,
                 commits=entry.commits,
                 asked_s=entry.begun_s,
-                held={peer: digest for peer, digest in entry.commits.items() if self._used.get(digest) == (peer, round)},
-                named=entry.named,
-                released=entry.let_off or (bool(entry.result) and self._rounds.is_spent(round)),
+                held={peer: digest for peer, digest in entry.commits.items() if self._first_uses.get(digest) == (peer, round)},
+                named=entry.blamed,
+                released=entry.is_excused or (bool(entry.result) and self._rounds.is_spent(round)),
                 chosen=self._chosen(round),
             )
-            for round in named
+            for round in rounds
             if (entry := self._requests.get(round)) is not None
         }
 
@@ -360,46 +362,46 @@ class CommitteeMember:
 
         It goes by all rounds that this member ever released, else by what it has received since it started.
         """
-        return self._rounds.used_by(telemetry) or self._used.get(telemetry)
+        return self._rounds.used_by(telemetry) or self._first_uses.get(telemetry)
 
     def _advance(self, entry: Request) -> Effects:
         if entry.state is not RequestState.CHECKING:
             return []
-        case = self._case(entry)
+        case = self._make_case(entry)
         if case is None:
-            return self._answer(entry, Objection(reasons.EPOCH_MISSING, "this node has no key epoch"))
-        finding = first_finding(case, self._checks)
-        if finding is not None:
-            if finding.wait and self.local.now() < entry.deadline_s:
-                lacking = finding.reason == reasons.TELEMETRY_MISSING
-                return self._look_for_telemetry(entry, finding.peers) if lacking else []
-            return self._answer(entry, finding)
-        if (finding := self._over_budget(entry, case)) is not None:
-            return self._answer(entry, finding)
+            return self._withhold(entry, Objection(reasons.EPOCH_MISSING, "this node has no key epoch"))
+        objection = first_objection(case, self._checks)
+        if objection is not None:
+            if objection.wait and self.local.now() < entry.deadline_s:
+                lacking = objection.reason == reasons.TELEMETRY_MISSING
+                return self._look_for_telemetry(entry, objection.peers) if lacking else []
+            return self._withhold(entry, objection)
+        if (objection := self._check_budgets(entry, case)) is not None:
+            return self._withhold(entry, objection)
         if case.parts.evaluator is None:
-            return self._answer(entry, Objection(reasons.FHE_UNAVAILABLE, "this node has no evaluator"))
+            return self._withhold(entry, Objection(reasons.FHE_UNAVAILABLE, "this node has no evaluator"))
         return self._evaluate(entry)
 
     def _evaluate(self, entry: Request) -> Effects:
         demand = self.local.demands.get(Digest(entry.open.demand))
         if demand is None:
             if self.local.now() >= entry.deadline_s:
-                return self._answer(entry, Objection(reasons.DEMAND_NOT_ANCHORED, "no reachable node has the demand"))
+                return self._withhold(entry, Objection(reasons.DEMAND_NOT_ANCHORED, "no reachable node has the demand"))
             return [FetchContent(Digest(entry.open.demand), workload=entry.open.object_id)]
         entry.state = RequestState.EVALUATING
-        self._reached(entry, "checked")
+        self._record_step(entry, "checked")
         if entry.result:
             return self._release(entry)
         vector = demand_vector(self.local, entry.open, demand)
         if vector is None:
             message = "there is no proof that the workload's demand is a valid ciphertext of this epoch"
-            return self._answer(entry, Objection(reasons.DEMAND_NOT_PROVEN, message))
+            return self._withhold(entry, Objection(reasons.DEMAND_NOT_PROVEN, message))
         places, revealed = self._places(entry)
         telemetry = [revealed.get(peer) for peer in places.order]
         evaluate = Evaluate(RoundId(entry.open.round), entry.open.epoch, entry.open.circuit, vector, telemetry)
-        due = Due(entry.coordinator, entry.open.expires_s, entry.until_s, evaluate)
-        if not self._evaluations.take(due, whatever=entry.request.evaluation != b""):
-            return self._answer(entry, BUSY)
+        due = QueuedRound(entry.coordinator, entry.open.expires_s, entry.until_s, evaluate)
+        if not self._evaluations.add(due, force=entry.request.evaluation != b""):
+            return self._withhold(entry, BUSY)
         return self._evaluate_next()
 
     def _places(self, entry: Request) -> tuple[Places, dict[PeerId, bytes]]:
@@ -410,50 +412,50 @@ class CommitteeMember:
 
     def _evaluate_next(self) -> Effects:
         """Begins the next evaluation, and tells coordinators that would wait in vain."""
-        late = [entry for round in self._evaluations.late() if (entry := self._requests.get(round)) is not None]
-        effects = [effect for entry in late for effect in self._answer(entry, BUSY)]
-        following = self._evaluations.begin()
-        return [following, *effects] if following is not None else effects
+        late = [entry for round in self._evaluations.drop_late() if (entry := self._requests.get(round)) is not None]
+        effects = [effect for entry in late for effect in self._withhold(entry, BUSY)]
+        evaluation = self._evaluations.begin()
+        return [evaluation, *effects] if evaluation is not None else effects
 
     def _release(self, entry: Request) -> Effects:
         """Checks once more, journals and decrypts, in this order.
 
-        It does so only while the coordinator waits: each decision tells a little.
+        It does so only while the coordinator waits: each decision reveals a little.
         """
         if self.local.now() > entry.until_s:
-            return self._answer(entry, TOO_LATE)
-        case = self._case(entry)
+            return self._withhold(entry, TOO_LATE)
+        case = self._make_case(entry)
         if case is None or case.parts.decryptor is None:
-            return self._answer(entry, Objection(reasons.EPOCH_MISSING, "this node no longer has a key epoch"))
+            return self._withhold(entry, Objection(reasons.EPOCH_MISSING, "this node no longer has a key epoch"))
         evaluation = sha256(entry.result)
-        finding = first_finding(case, self._checks)
-        if finding is None and entry.request.evaluation not in (b"", evaluation):
-            finding = Objection(reasons.EVALUATION_DIFFERS, "this member's own evaluation differs")
-        finding = finding or self._over_budget(entry, case) or self._unspent(entry, evaluation)
-        if finding is not None:
-            return self._answer(entry, finding)
+        objection = first_objection(case, self._checks)
+        if objection is None and entry.request.evaluation not in (b"", evaluation):
+            objection = Objection(reasons.EVALUATION_DIFFERS, "this member's own evaluation differs")
+        objection = objection or self._check_budgets(entry, case) or self._try_spend(entry, evaluation)
+        if objection is not None:
+            return self._withhold(entry, objection)
         try:
             release = release_of(self.local, case.parts.key_epoch, case.parts.decryptor, entry)
         except (CiphertextInvalid, FheUnavailable) as error:
-            return self._answer(entry, Objection(reasons.FHE_UNAVAILABLE, error.message[:100]))
-        self._reached(entry, "released")
+            return self._withhold(entry, Objection(reasons.FHE_UNAVAILABLE, error.message[:100]))
+        self._record_step(entry, "released")
         metrics.ROUNDS.labels("member", "Released").inc()
-        self._tell(entry, "Released")
+        self._trace_end(entry, "Released")
         entry.state, entry.released, entry.answer = RequestState.ANSWERED, True, self.local.send(entry.coordinator, release)
         return [entry.answer, self._transcript(entry, release.partial)]
 
-    def _reached(self, entry: Request, step: str) -> None:
+    def _record_step(self, entry: Request, step: str) -> None:
         log.info("round %s %s", entry.open.round.hex()[:8], step)
         took_s = self.local.now() - entry.begun_s
         metrics.ROUND_STEP.labels(step).observe(took_s)
         entry.steps_ms[step] = round(1000 * took_s)
 
-    def _tell(self, entry: Request, outcome: str) -> None:
+    def _trace_end(self, entry: Request, outcome: str) -> None:
         took_s = self.local.now() - entry.begun_s
         traces.round_ended(entry.open.round, "member", took_s, entry.steps_ms, outcome=outcome, epoch=entry.open.epoch)
 
-    def _over_budget(self, entry: Request, case: Case) -> Objection | None:
-        """Objects if a budget is used up; a round that is spent is paid for.
+    def _check_budgets(self, entry: Request, case: Case) -> Objection | None:
+        """Objects if a budget is used up. A round that is already in the journal costs nothing more.
 
         It is called before evaluating, to save the work, and once more before the round is spent.
         """
@@ -462,8 +464,8 @@ class CommitteeMember:
             return None
         if self._rounds.count(epoch) >= case.parts.key_epoch.max_decryptions:
             return Objection(reasons.BUDGET_EXHAUSTED, "the epoch's decryptions are used up")
-        of, limit = ObjectId(entry.open.object_id), self.local.view.decision_limit(ObjectId(entry.open.object_id))
-        if 0 < limit <= self._rounds.of_namespace(epoch, namespace_of(of)):
+        object_id, limit = ObjectId(entry.open.object_id), self.local.view.decision_limit(ObjectId(entry.open.object_id))
+        if 0 < limit <= self._rounds.of_namespace(epoch, namespace_of(object_id)):
             return Objection(
                 reasons.NAMESPACE_LIMIT, "the namespace has used up the decisions that the registry allows it in this epoch"
             )
@@ -471,11 +473,13 @@ class CommitteeMember:
             return Objection(
                 reasons.HOURLY_LIMIT, "its organisation has used up the hourly limit of replicas on other organisations' nodes"
             )
-        most = candidate_limit(self.local.view.policy(), padded=case.parts.encryptor.pads_demands)
-        over = tuple(peer for peer in entry.commits if most is not None and self._rounds.decisions(epoch, peer) >= most)
+        per_candidate = candidate_limit(self.local.view.policy(), padded=case.parts.encryptor.pads_demands)
+        exhausted = tuple(
+            peer for peer in entry.commits if per_candidate is not None and self._rounds.decisions(epoch, peer) >= per_candidate
+        )
         return (
-            Objection(reasons.BUDGET_EXHAUSTED, "some candidates have used up their decisions in this epoch", peers=over)
-            if over
+            Objection(reasons.BUDGET_EXHAUSTED, "some candidates have used up their decisions in this epoch", peers=exhausted)
+            if exhausted
             else None
         )
 
@@ -492,8 +496,8 @@ class CommitteeMember:
         )
         return Keep(round, "member", transcript)
 
-    def _unspent(self, entry: Request, evaluation: Digest) -> Objection | None:
-        """Journals the round as spent; returns None once the journal has it."""
+    def _try_spend(self, entry: Request, evaluation: Digest) -> Objection | None:
+        """Journals the round as spent. Returns an objection if it was used before, or the disk refuses."""
         try:
             spent = self._spend(entry, evaluation)
         except StorageUnavailable as error:
@@ -504,11 +508,11 @@ class CommitteeMember:
     def _spend(self, entry: Request, evaluation: Digest) -> bool:
         if not self._rounds.is_spent(RoundId(entry.open.round)):
             self._allowance.take(entry.open)
-        found = anchored(self.local.view, ObjectId(entry.open.object_id))
+        workload = find_workload(self.local.view, ObjectId(entry.open.object_id))
         spent = SpentRound(
             epoch=Epoch(entry.open.epoch),
             round=RoundId(entry.open.round),
-            owner=found.owner if found else "",
+            owner=workload.owner if workload else "",
             object_id=ObjectId(entry.open.object_id),
             replicas=entry.open.replicas,
             circuit=entry.open.circuit,
@@ -520,18 +524,20 @@ class CommitteeMember:
         )
         return self._rounds.spend(spent)
 
-    def _answer(self, entry: Request, finding: Objection) -> Effects:
-        entry.state, entry.named = RequestState.ANSWERED, frozenset(finding.peers)
-        entry.let_off = finding in (BUSY, TOO_LATE)
-        self._tell(entry, finding.reason)
-        entry.answer = self._withheld(entry.coordinator, RoundId(entry.open.round), finding)
-        if finding.replicas:
-            held = HeldElsewhere(round=entry.open.round, replicas=finding.replicas, ended=self.ended_before(entry.open))
+    def _withhold(self, entry: Request, objection: Objection) -> Effects:
+        entry.state, entry.blamed = RequestState.ANSWERED, frozenset(objection.peers)
+        entry.is_excused = objection in (BUSY, TOO_LATE)
+        self._trace_end(entry, objection.reason)
+        entry.answer = self._send_withheld(entry.coordinator, RoundId(entry.open.round), objection)
+        if objection.replicas:
+            held = HeldElsewhere(round=entry.open.round, replicas=objection.replicas, ended=self.ended_before(entry.open))
             return [self.local.send(entry.coordinator, held), entry.answer]
         return [entry.answer]
 
-    def _withheld(self, to: PeerId, round: RoundId, finding: Objection) -> Send:
-        log.info("round %s withheld: %s", round.hex()[:8], finding.reason)
+    def _send_withheld(self, coordinator: PeerId, round: RoundId, objection: Objection) -> Send:
+        log.info("round %s withheld: %s", round.hex()[:8], objection.reason)
         metrics.ROUNDS.labels("member", "Withheld").inc()
-        metrics.WITHHELD.labels(finding.reason).inc()
-        return self.local.send(to, Withheld(round=round, reason=finding.reason, message=finding.message, peers=finding.peers))
+        metrics.WITHHELD.labels(objection.reason).inc()
+        return self.local.send(
+            coordinator, Withheld(round=round, reason=objection.reason, message=objection.message, peers=objection.peers)
+        )

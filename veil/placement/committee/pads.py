@@ -1,7 +1,7 @@
 """A committee member fetches, checks and holds other nodes' pads, before a round needs them, or as soon as one does.
 
-A difference counts under a pad that its signer proved, and under no other. So whatever a candidate sends in a round, the member
-evaluates a ciphertext whose maker knows what it holds.
+Telemetry arrives as a difference from a pad, and counts only if its signer has proved that pad. So whatever a candidate sends in
+a round, the member evaluates a ciphertext whose maker knows what it holds.
 """
 
 import logging
@@ -31,7 +31,7 @@ WANTED_MAX = 2
 """How many batches of one node may be on their way at one time."""
 
 WANTED_S = 60.0
-"""After this a batch that nobody gave is not fetched any more, unless its maker asks again."""
+"""How long a member tries to fetch a batch, unless its maker asks again."""
 
 AT_ONCE = 4
 """So many batches are fetched or wait for their check; the others wait in the order in which their makers asked.
@@ -49,7 +49,7 @@ class PadStore(Protocol):
     def has(self, maker: PeerId, batch: Digest) -> bool: ...
 
     def put(self, epoch: int, maker: PeerId, batch: Digest, pads: Sequence[bytes]) -> list[Digest]:
-        """Keeps a batch, and returns the batches that are not kept any more. Raises StorageUnavailable."""
+        """Keeps a batch, and returns the older batches that it displaces. Raises StorageUnavailable."""
         ...
 
     def get(self, maker: PeerId, batch: Digest, place: int) -> bytes | None: ...
@@ -80,13 +80,13 @@ class MissingPad(NamedTuple):
 
 
 @dataclass(slots=True)
-class _Wanted:
+class _BatchFetch:
     epoch: int
     until_s: float
     is_here: bool = False
     """True while the batch is being checked."""
     turn_ends_s: float | None = None
-    """None while the batch waits for its turn."""
+    """When the fetch stops counting against AT_ONCE; None while the batch waits for its turn."""
 
 
 class HeldPads:
@@ -95,18 +95,18 @@ class HeldPads:
     def __init__(self, local: Local, store: PadStore) -> None:
         self.local = local
         self._store = store
-        self._wanted: OrderedDict[tuple[PeerId, Digest], _Wanted] = OrderedDict()
+        self._fetches: OrderedDict[tuple[PeerId, Digest], _BatchFetch] = OrderedDict()
         """Batches on their way, by the node that claims to have made them: the proof is checked for that node."""
         self._checked_s: dict[PeerId, deque[float]] = {}
 
     def on_question(self, sender: PeerId, question: PadsQuestion) -> tuple[PadsAnswer | PadsVouched, Effects]:
         """Tells a node whether its batch is held, with a voucher where demands need one; fetches a batch that is not held."""
-        batch, parts = Digest(question.batch), self.local.prepared(question.epoch)
-        vouches, held = parts is not None and parts.encryptor.pads_demands, self._store.has(sender, batch)
-        effects = [] if held else self.look_for(sender, question.epoch, batch, in_turn=True)
+        batch, parts = Digest(question.batch), self.local.parts_including_next(question.epoch)
+        vouches, is_held = parts is not None and parts.encryptor.pads_demands, self._store.has(sender, batch)
+        effects = [] if is_held else self.look_for(sender, question.epoch, batch, in_turn=True)
         if not vouches:
-            return PadsAnswer(held=held), effects
-        voucher = self._voucher(sender, batch) if held else b""
+            return PadsAnswer(held=is_held), effects
+        voucher = self._voucher(sender, batch) if is_held else b""
         return PadsVouched(held=bool(voucher), voucher=voucher), effects
 
     def _voucher(self, maker: PeerId, batch: Digest) -> bytes:
@@ -115,77 +115,79 @@ class HeldPads:
 
     def keep(self, epoch: int, batch: Digest, pads: Sequence[bytes]) -> Effects:
         """Keeps this node's own batch without a proof, and drops what it made before a restart. Raises StorageUnavailable."""
-        return [DropContent(one) for one in self._store.put(epoch, self.local.peer, batch, pads)]
+        return [DropContent(digest) for digest in self._store.put(epoch, self.local.peer, batch, pads)]
 
     def look_for(self, maker: PeerId, epoch: int, batch: Digest, *, in_turn: bool = False) -> Effects:
         """Fetches a batch that is not held here, at once unless ``in_turn``."""
-        parts, now = self.local.prepared(epoch), self.local.now()
+        parts, now = self.local.parts_including_next(epoch), self.local.now()
         if parts is None or not parts.encryptor.uses_pads or self.local.peer not in parts.key_epoch.committee:
             return []
-        wanted = self._wanted.get((maker, batch))
-        if wanted is None:
-            if sum(one == maker for one, _ in self._wanted) >= WANTED_MAX or not self._may_check(maker):
+        fetch = self._fetches.get((maker, batch))
+        if fetch is None:
+            if sum(peer == maker for peer, _ in self._fetches) >= WANTED_MAX or not self._may_check(maker):
                 return []
-            wanted = self._wanted[maker, batch] = _Wanted(epoch, now)
+            fetch = self._fetches[maker, batch] = _BatchFetch(epoch, now)
             self._give_turns()
-        wanted.until_s = now + WANTED_S
-        if wanted.turn_ends_s is None and not in_turn:
-            wanted.turn_ends_s = now + TURN_S
-        return [] if wanted.is_here or wanted.turn_ends_s is None else [self._fetch_of(batch)]
+        fetch.until_s = now + WANTED_S
+        if fetch.turn_ends_s is None and not in_turn:
+            fetch.turn_ends_s = now + TURN_S
+        return [] if fetch.is_here or fetch.turn_ends_s is None else [self._fetch_of(batch)]
 
     def tick(self) -> Effects:
         """Asks for the batches whose turn it is, and again for those that have not come."""
         now = self.local.now()
-        for key in [key for key, one in self._wanted.items() if now > one.until_s and not one.is_here]:
-            del self._wanted[key]
+        for key in [key for key, fetch in self._fetches.items() if now > fetch.until_s and not fetch.is_here]:
+            del self._fetches[key]
         self._give_turns()
-        begun = (batch for (_, batch), one in self._wanted.items() if not one.is_here and one.turn_ends_s is not None)
+        begun = (batch for (_, batch), fetch in self._fetches.items() if not fetch.is_here and fetch.turn_ends_s is not None)
         return [self._fetch_of(batch) for batch in begun]
 
     def _give_turns(self) -> None:
         now = self.local.now()
-        busy = sum(one.is_here or (one.turn_ends_s is not None and now < one.turn_ends_s) for one in self._wanted.values())
-        waiting = [one for one in self._wanted.values() if one.turn_ends_s is None and not one.is_here]
-        for one in waiting[: max(0, AT_ONCE - busy)]:
-            one.turn_ends_s = now + TURN_S
+        busy = sum(
+            fetch.is_here or (fetch.turn_ends_s is not None and now < fetch.turn_ends_s) for fetch in self._fetches.values()
+        )
+        waiting = [fetch for fetch in self._fetches.values() if fetch.turn_ends_s is None and not fetch.is_here]
+        for fetch in waiting[: max(0, AT_ONCE - busy)]:
+            fetch.turn_ends_s = now + TURN_S
 
     def _fetch_of(self, batch: Digest) -> FetchContent:
-        """Names every node that claims to have made the batch; the other members where all of those are gone."""
-        makers = [maker for maker, named in self._wanted if named == batch and not self.local.seems_gone(maker)]
+        """Returns the fetch of a batch from the nodes that claim to have made it, or from members if those are gone."""
+        makers = [maker for maker, digest in self._fetches if digest == batch and not self.local.seems_gone(maker)]
         return FetchContent(batch, tuple(makers or sorted(self.local.committee())), size_bytes=BATCH_BYTES)
 
     def on_content(self, batch: Digest, content: bytes | None) -> Effects:
         effects: Effects = []
-        for (maker, named), wanted in self._wanted.items():
-            if named == batch and content is None:
-                wanted.turn_ends_s = self.local.now()
-            if named == batch and content is not None and not wanted.is_here:
-                wanted.is_here = True
+        for (maker, digest), fetch in self._fetches.items():
+            if digest == batch and content is None:
+                fetch.turn_ends_s = self.local.now()
+            if digest == batch and content is not None and not fetch.is_here:
+                fetch.is_here = True
                 self._checked_s.setdefault(maker, deque(maxlen=CHECKED_MAX)).append(self.local.now())
-                effects.append(CheckPads(wanted.epoch, maker, batch, content))
+                effects.append(CheckPads(fetch.epoch, maker, batch, content))
         return effects
 
     def on_checked(self, maker: PeerId, batch: Digest, pads: tuple[bytes, ...] | None) -> Effects:
         """Stores a batch that was checked; ``pads`` is None when the proof does not hold."""
-        wanted = self._wanted.pop((maker, batch), None)
-        if wanted is None:
+        fetch = self._fetches.pop((maker, batch), None)
+        if fetch is None:
             return []
         if pads is None:
             log.warning("a batch of pads from %s has an invalid proof", maker.hex()[:16])
             return [DropContent(batch)]
         try:
-            replaced = self._store.put(wanted.epoch, maker, batch, pads)
+            replaced = self._store.put(fetch.epoch, maker, batch, pads)
         except StorageUnavailable as error:
             log.error("pads cannot be stored: %s", error.message)
             return []
-        return [DropContent(one) for one in replaced]
+        return [DropContent(digest) for digest in replaced]
 
-    def read(self, parts: EpochParts, signer: PeerId, sent: bytes) -> CandidateVector | MissingPad:
+    def read(self, parts: EpochParts, signer: PeerId, payload: bytes) -> CandidateVector | MissingPad:
         """Reads what ``signer`` sent in a round of that epoch. Raises CiphertextInvalid, WireInvalid."""
         if not parts.encryptor.uses_pads:
-            parts.encryptor.check_telemetry(sent)
-            return CandidateVector(sent)
-        difference = decode(sent, Difference)
+            parts.encryptor.check_telemetry(payload)
+            return CandidateVector(payload)
+        difference = decode(payload, Difference)
         pad = self._store.get(signer, Digest(difference.batch), int.from_bytes(difference.place, "big"))
         if pad is None:
             return MissingPad(Digest(difference.batch))

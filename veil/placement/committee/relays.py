@@ -1,11 +1,11 @@
 """Committee members see for themselves that another member is silent, so that a round can go on without it.
 
-A decision that only the threshold has decrypted opens to whatever one of them likes. So the coordinator's word that the other
+A decision that only the threshold has decrypted opens to whatever one of them likes. So the coordinator's claim that the other
 members do not answer counts for nothing. Each member that has released its part passes the request on to them, and signs
 ``Silent`` only if they do not answer it either.
 
 A member that gets such a request always answers in time, whatever the coordinator has done to it: with its part, with its
-refusal, or with the word that it is at work. It stays silent only while its evaluator hangs.
+refusal, or with an empty answer while it works. It stays silent only while its evaluator hangs.
 """
 
 from dataclasses import dataclass
@@ -56,14 +56,14 @@ class Relays:
                 effects.append(self.local.send(peer, Passed(message=unanswered.request)))
         return effects
 
-    def on_passed(self, by: PeerId, request: ReleaseRequest, signed: Signed) -> Effects:
+    def on_passed(self, forwarder: PeerId, request: ReleaseRequest, signed: Signed) -> Effects:
         """Works on a request as if its coordinator had sent it. Raises SignatureInvalid, WireInvalid."""
-        if by not in self.local.committee():
+        if forwarder not in self.local.committee():
             return []
         round = RoundId(read_opening(request.open, self.local.cluster).round)
-        self._owed.setdefault((round, by), self.local.now())
-        known = self._member.request_of(round)
-        is_new = known is None or known.request.members != request.members
+        self._owed.setdefault((round, forwarder), self.local.now())
+        entry = self._member.request_of(round)
+        is_new = entry is None or entry.request.members != request.members
         return (self._member.on_release_request(PeerId(signed.signer), request) if is_new else []) + self.tick()
 
     def on_answered(self, sender: PeerId, answered: Answered) -> Effects:
@@ -77,9 +77,9 @@ class Relays:
         """Gives the answers that are due, and names the members that have not answered in time."""
         effects: Effects = []
         for (round, peer), asked_s in list(self._owed.items()):
-            if (answered := self._answer(round, asked_s)) is not None:
-                effects.append(self.local.send(peer, answered))
-            if answered is not None or self.local.now() > asked_s + self.local.settings.silence_s:
+            if (answer := self._answer(round, asked_s)) is not None:
+                effects.append(self.local.send(peer, answer))
+            if answer is not None or self.local.now() > asked_s + self.local.settings.silence_s:
                 del self._owed[round, peer]
         for key in [key for key, passed in self._passed.items() if self.local.now() >= passed.until_s]:
             passed = self._passed.pop(key)

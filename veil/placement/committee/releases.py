@@ -27,21 +27,23 @@ def release_of(local: Local, epoch: KeyEpoch, decryptor: Decryptor, entry: Reque
     """Returns this member's answer to the request. Raises CiphertextInvalid, FheUnavailable."""
     places, ciphertexts = read_result(entry.open, entry.result)
     if epoch.seals_marks:
-        return _sealed(local, decryptor, entry, places.order, ciphertexts)
-    whole = _partial(entry, decryptor.member, decryptor.partial(ciphertexts, entry.request.members))
+        return _seal_release(local, decryptor, entry, places.order, ciphertexts)
+    whole = _make_partial(entry, decryptor.member, decryptor.partial(ciphertexts, entry.request.members))
     return Release(partial=local.sign(whole), result=entry.result)
 
 
-def _sealed(local: Local, decryptor: Decryptor, entry: Request, order: Sequence[PeerId], ciphertexts: bytes) -> SealedRelease:
+def _seal_release(
+    local: Local, decryptor: Decryptor, entry: Request, order: Sequence[PeerId], ciphertexts: bytes
+) -> SealedRelease:
     groups = [(NONE_FITS_ROW,), *((order.index(peer), NONE_FITS_ROW) for peer in entry.commits)]
     none_fits, *marks = decryptor.partials(ciphertexts, entry.request.members, groups)
-    partial = _partial(entry, decryptor.member, none_fits)
+    partial = _make_partial(entry, decryptor.member, none_fits)
     parts = [structs.replace(partial, partial=mark) for mark in marks]
-    boxes = tuple(_box(local, part, peer) for part, peer in zip(parts, entry.commits, strict=True))
+    boxes = tuple(_seal_box(local, part, peer) for part, peer in zip(parts, entry.commits, strict=True))
     return SealedRelease(partial=local.sign(partial), boxes=boxes)
 
 
-def _partial(entry: Request, member: int, partial: bytes) -> Partial:
+def _make_partial(entry: Request, member: int, partial: bytes) -> Partial:
     evaluation = sha256(entry.result)
     return Partial(
         round=entry.open.round,
@@ -53,8 +55,8 @@ def _partial(entry: Request, member: int, partial: bytes) -> Partial:
     )
 
 
-def _box(local: Local, partial: Partial, candidate: PeerId) -> bytes:
-    """Returns an empty box for a key that signs but cannot be sealed to: such a candidate must not stop the round."""
+def _seal_box(local: Local, partial: Partial, candidate: PeerId) -> bytes:
+    """Seals a partial to its candidate. A key that cannot be sealed to gets an empty box, so that it cannot stop the round."""
     part = MarkPart(**structs.asdict(partial), candidate=candidate)
     try:
         return seal(candidate, encode(local.sign(part)))

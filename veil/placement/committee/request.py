@@ -37,7 +37,7 @@ class Request:
     """Until when this member waits for what has to arrive."""
     until_s: float
     """How long the coordinator waits for an answer."""
-    looked: bool = False
+    has_asked_members: bool = False
     """True if other members were asked for telemetry that has not come."""
     state: RequestState = RequestState.CHECKING
     result: bytes = b""
@@ -45,9 +45,9 @@ class Request:
     answer: Send | None = None
     released: bool = False
     """True if the answer is this member's part."""
-    let_off: bool = False
-    """True if nothing was released, and not because of the round: the coordinator no longer waited, or this member was busy."""
-    named: frozenset[PeerId] = frozenset()
+    is_excused: bool = False
+    """True if nothing was released only because the coordinator no longer waited, or this member was busy."""
+    blamed: frozenset[PeerId] = frozenset()
     """The candidates because of which this member withheld its part."""
     steps_ms: dict[str, int] = field(default_factory=dict)
     """How long it took from the request's beginning to the end of each step."""
@@ -58,8 +58,8 @@ def demand_vector(local: Local, opened: Open, content: bytes) -> bytes | None:
     parts = local.parts_of(opened.epoch)
     try:
         demand = decode(content, Demand)
-        named = (digest(demand), demand.object_id, demand.epoch)
-        if parts is None or named != (opened.demand, opened.object_id, opened.epoch):
+        actual = (digest(demand), demand.object_id, demand.epoch)
+        if parts is None or actual != (opened.demand, opened.object_id, opened.epoch):
             return None
         if parts.encryptor.pads_demands:
             committee = [PeerId(peer) for peer in parts.key_epoch.committee]

@@ -11,7 +11,7 @@ from veil.placement.local import Local
 from veil.placement.log.bindings import is_bound
 from veil.placement.log.leaves import hash_of
 from veil.placement.ports import SingleRunRecord
-from veil.placement.rules.eligibility import anchored, runs_once
+from veil.placement.rules.eligibility import find_workload, runs_once
 from veil.types import Digest, ObjectId, PeerId
 from veil.wire.codec import encode
 from veil.wire.placement.rounds import AnyBound, Leaf, read_bound
@@ -30,11 +30,12 @@ class SingleRuns:
         self.succeeded: set[Leaf] = set()
         for proof, has_succeeded in record.all():
             bound = read_bound(proof)
-            self.succeeded |= {bound.leaf} if has_succeeded else set()
+            if has_succeeded:
+                self.succeeded.add(bound.leaf)
             self._of_workload.setdefault(bound.leaf.object_id, {})[hash_of(bound.leaf)] = bound
         self._sweep_s = local.now() + SWEEP_S
 
-    def of(self, object_id: bytes) -> Collection[AnyBound]:
+    def proofs_of(self, object_id: bytes) -> Collection[AnyBound]:
         """Returns the recorded proofs of a workload's replicas."""
         return self._of_workload.get(object_id, {}).values()
 
@@ -43,29 +44,33 @@ class SingleRuns:
         is_recorded = hash_of(leaf) in self._of_workload.get(leaf.object_id, {})
         return not is_recorded and runs_once(self.local.view, ObjectId(leaf.object_id))
 
-    def take(self, bound: AnyBound) -> bool:
-        """Records an announced proof if it needs that. False while this node's view does not confirm it."""
+    def record(self, bound: AnyBound) -> bool:
+        """Records an announced proof if its replica runs at most once. False while this node's view does not confirm it."""
         leaf, name = bound.leaf, hash_of(bound.leaf)
-        found = anchored(self.local.view, ObjectId(leaf.object_id))
-        if found is not None and (not found.envelope.steering.once or found.generation > leaf.generation):
+        workload = find_workload(self.local.view, ObjectId(leaf.object_id))
+        if workload is not None and (not workload.envelope.steering.once or workload.generation > leaf.generation):
             return True
         if not is_bound(self.local, bound):
             return False
-        if found is not None and self._of_workload.get(leaf.object_id, {}).get(name) != bound:
+        if workload is not None and self._of_workload.get(leaf.object_id, {}).get(name) != bound:
             self._record.put(name, encode(bound), succeeded=leaf in self.succeeded)
             self._of_workload.setdefault(leaf.object_id, {})[name] = bound
         return True
 
     def note_success(self, holder: PeerId, leaves: Iterable[Leaf]) -> None:
         """Records that the holder's replicas have succeeded, so that the loss of their node does not fail their Job."""
-        for leaf in (one for one in leaves if one.peer == holder and one not in self.succeeded):
+        for leaf in leaves:
+            if leaf.peer != holder or leaf in self.succeeded:
+                continue
             if (bound := self._of_workload.get(leaf.object_id, {}).get(hash_of(leaf))) is not None:
                 self._record.put(hash_of(leaf), encode(bound), succeeded=True)
                 self.succeeded.add(leaf)
 
     def free(self, holder: PeerId, leaves: Iterable[Leaf]) -> None:
         """Forgets those of ``leaves`` that are the holder's."""
-        self._remove([one for one in leaves if one.peer == holder and hash_of(one) in self._of_workload.get(one.object_id, {})])
+        self._remove(
+            [leaf for leaf in leaves if leaf.peer == holder and hash_of(leaf) in self._of_workload.get(leaf.object_id, {})]
+        )
 
     def tick(self) -> None:
         """Forgets the replicas of templates that are gone."""
@@ -76,9 +81,12 @@ class SingleRuns:
             )
 
     def _is_over(self, bound: AnyBound) -> bool:
-        """A view that is still being rebuilt lacks the workload too, but then also the append."""
-        found = anchored(self.local.view, ObjectId(bound.leaf.object_id))
-        return found.generation > bound.leaf.generation if found is not None else is_bound(self.local, bound)
+        """True if the proof's template is gone.
+
+        A missing workload counts only once the view has the append: it may be rebuilding.
+        """
+        workload = find_workload(self.local.view, ObjectId(bound.leaf.object_id))
+        return workload.generation > bound.leaf.generation if workload is not None else is_bound(self.local, bound)
 
     def _remove(self, leaves: Collection[Leaf]) -> None:
         if leaves:

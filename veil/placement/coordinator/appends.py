@@ -1,12 +1,12 @@
 """Brings accepted leaves into the placement log: one append per shard at a time, however many leaves wait.
 
 The log's sequence is the fence. A leaf is appended at the sequence that follows what the coordinator knew when it opened the
-round; if any node appended meanwhile, what it knew is stale, the leaf is dropped and nobody starts anything. An append whose
+round; if any node appended meanwhile, what it knew is stale, the leaf is dropped and no node starts anything. An append whose
 answer is lost is neither repeated elsewhere nor given up before the log shows what took its sequence, because the transaction
 may still be on its way.
 
 Another node may take every next sequence. Where its appends do not count, the leaves go on to the sequence after it; and a
-coordinator that has lost again and again, to any node, asks the registry for a turn, in which nobody else appends.
+coordinator that has lost again and again, to any node, asks the registry for a turn, in which it alone appends.
 
 It calls ``takeTurn`` after three losses in a row, or after a whole lease in which it could open no round. A turn lasts two
 minutes.
@@ -58,7 +58,7 @@ def _is_of_group(waiting: WaitingLeaf, key: ReplicaKey) -> bool:
 
 
 @dataclass(slots=True)
-class _Flight:
+class _PendingAppend:
     """One append under way."""
 
     sequence: int
@@ -79,19 +79,19 @@ class Appended:
 
 @dataclass(slots=True)
 class ShardAppends:
-    """Holds one shard's queue and its append under way. Its owner moves ``news`` on when another node appends."""
+    """Holds one shard's queue of leaves, and its append under way."""
 
     local: Local
     shard: Shard
-    news: int = 0
-    """Says the count of others' appends: leaves of rounds that were opened at another one are dropped."""
+    foreign_appends: int = 0
+    """How many appends other nodes have made; the coordinator raises it. Leaves of rounds opened at another count are dropped."""
     last_own: int = 0
-    lost: int = 0
-    """Says how often in a row another's append came first."""
+    losses: int = 0
+    """How often in a row another node's append came first."""
     closed_until_s: float = 0.0
     """Nothing is appended before this Unix time: the beginning of this node's turn, or the end of another's."""
     _queue: list[WaitingLeaf] = field(default_factory=list)
-    _flight: _Flight | None = None
+    _flight: _PendingAppend | None = None
 
     def add(self, waiting: WaitingLeaf) -> None:
         assert waiting.key not in self, "a replica is already being appended"
@@ -104,9 +104,9 @@ class ShardAppends:
 
     def wants_turn(self) -> bool:
         """True if this node should ask for a turn: once, and then again after further losses."""
-        if self.lost < LOST_MAX:
+        if self.losses < LOST_MAX:
             return False
-        self.lost, self.closed_until_s = 0, float("inf")
+        self.losses, self.closed_until_s = 0, float("inf")
         return True
 
     def on_turn(self, at_s: int, refused: int) -> None:
@@ -119,8 +119,8 @@ class ShardAppends:
             self._flight, self._queue = None, flight.batch + self._queue
 
     @property
-    def departs(self) -> bool:
-        """True if the next append can take more leaves than those that wait for it."""
+    def is_about_to_append(self) -> bool:
+        """True if leaves wait and no append is under way, so that further leaves can still join the next append."""
         return self._flight is None and bool(self._queue)
 
     @property
@@ -142,18 +142,17 @@ class ShardAppends:
         return key in self.keys
 
     def supersedes(self, bound: AnyBound) -> bool:
-        """True if another and later leaf of the same replica is under way, so that ``bound`` cannot be counted on any more."""
+        """True if a later leaf of the same replica is being appended, which makes ``bound`` obsolete."""
         flight, key, leaf = self._flight, key_of(bound.leaf), bound.leaf
-        known = bound.sequence if isinstance(bound, Bound) else bound.after
-        if flight is None or flight.sequence <= known:
+        sequence = bound.sequence if isinstance(bound, Bound) else bound.after
+        if flight is None or flight.sequence <= sequence:
             return False
-        return any(w.key == key and not w.held and w.accepted.leaf != leaf for w in flight.batch)
+        return any(waiting.key == key and not waiting.held and waiting.accepted.leaf != leaf for waiting in flight.batch)
 
     def take_back(self, key: ReplicaKey, *, but_held: bool = False) -> None:
         """Takes back the waiting leaf of a replica that a node holds after all.
 
-        A leaf that is under way stays; with ``but_held`` so does one that is to follow a holder that wants to be rid of the
-        replica.
+        A leaf that is being appended stays. With ``but_held``, so does a leaf that replaces a holder which wants to leave.
         """
         if any(waiting.together and waiting.key == key for waiting in self._queue):
             self._queue = [waiting for waiting in self._queue if not _is_of_group(waiting, key)]
@@ -164,12 +163,16 @@ class ShardAppends:
         now = self.local.now()
         if self._flight is not None:
             flight = self._flight
-            flight.in_doubt = flight.in_doubt or all(self._expired(waiting, margin_s=0) for waiting in flight.batch)
+            flight.in_doubt = flight.in_doubt or all(self._has_expired(waiting, margin_s=0) for waiting in flight.batch)
             if flight.in_doubt or now < flight.retry_s:
                 return []
             flight.retry_s = now + self.local.settings.append_retry_s
             return [flight.effect]
-        self._queue = [w for w in self._queue if w.base == self.news and not self._expired(w, EXPIRY_MARGIN_S)]
+        self._queue = [
+            waiting
+            for waiting in self._queue
+            if waiting.base == self.foreign_appends and not self._has_expired(waiting, EXPIRY_MARGIN_S)
+        ]
         if not self._queue:
             return []
         sequence = max(last_seen, self.last_own) + 1
@@ -179,27 +182,27 @@ class ShardAppends:
         while 0 < count < len(self._queue) and _is_of_group(self._queue[count - 1], self._queue[count].key):
             count -= 1
         batch, self._queue = self._queue[:count], self._queue[count:]
-        self._flight = self._depart(sequence, batch)
+        self._flight = self._start_append(sequence, batch)
         return [self._flight.effect]
 
-    def _depart(self, sequence: int, batch: list[WaitingLeaf]) -> _Flight:
+    def _start_append(self, sequence: int, batch: list[WaitingLeaf]) -> _PendingAppend:
         hashes = tuple(leaf_hash(waiting.accepted.leaf) for waiting in batch)
         root = root_of(hashes)
         data = encode(LeafBatch(shard=self.shard, sequence=sequence, leaves=hashes))
         holders = tuple(dict.fromkeys(PeerId(waiting.accepted.leaf.peer) for waiting in batch))
         effect = Append(self.shard, sequence, root, len(batch), data, holders)
-        return _Flight(sequence, batch, root, effect, float("inf"))
+        return _PendingAppend(sequence, batch, root, effect, float("inf"))
 
-    def _expired(self, waiting: WaitingLeaf, margin_s: int) -> bool:
+    def _has_expired(self, waiting: WaitingLeaf, margin_s: int) -> bool:
         return self.local.wall_s() + margin_s >= waiting.accepted.expires_s
 
     def on_answer(self, sequence: int, outcome: str) -> Appended | None:
-        """Takes what the chain said of an append: ``appended``, ``conflict``, or anything else when it did not answer."""
+        """Handles the outcome of an append: ``appended``, ``conflict``, or anything else when the chain did not answer."""
         flight = self._flight
         if flight is None or flight.sequence != sequence:
             return None
         if outcome == "appended":
-            return self._landed(flight)
+            return self._finish_append(flight)
         if outcome == "conflict":
             flight.in_doubt = True
             return self.settle()
@@ -215,8 +218,8 @@ class ShardAppends:
         if row is None:
             return None
         if row.root == flight.root:
-            return self._landed(flight)
-        self.lost += 1
+            return self._finish_append(flight)
+        self.losses += 1
         self._flight = None
         if not self.local.ranking.counts(row):
             self._queue = flight.batch + self._queue
@@ -225,24 +228,28 @@ class ShardAppends:
     def give_up(self) -> int | None:
         """Forgets an append in doubt whose reservations are over: should it land yet, it counts as another node's.
 
-        Gives back its sequence.
+        Returns its sequence.
         """
         flight = self._flight
-        if flight is None or not flight.in_doubt or not all(self._expired(w, -2 * EXPIRY_MARGIN_S) for w in flight.batch):
+        if (
+            flight is None
+            or not flight.in_doubt
+            or not all(self._has_expired(waiting, -2 * EXPIRY_MARGIN_S) for waiting in flight.batch)
+        ):
             return None
         self._flight, self.last_own = None, 0
         return flight.sequence
 
     def recall(self) -> tuple[list[WaitingLeaf], int | None]:
         """Empties the queue and gives the append under way up. Returns the leaves that are still of use, and its sequence."""
-        new = [w for w in self.waiting if w.accepted.signed is None and w.base == self.news]
+        new = [waiting for waiting in self.waiting if waiting.accepted.signed is None and waiting.base == self.foreign_appends]
         sequence = self._flight.sequence if self._flight else None
         self._queue, self._flight = [], None
-        return [waiting for waiting in new if not self._expired(waiting, EXPIRY_MARGIN_S)], sequence
+        return [waiting for waiting in new if not self._has_expired(waiting, EXPIRY_MARGIN_S)], sequence
 
-    def _landed(self, flight: _Flight) -> Appended:
+    def _finish_append(self, flight: _PendingAppend) -> Appended:
         self._flight = None
-        self.last_own, self.lost = flight.sequence, 0
+        self.last_own, self.losses = flight.sequence, 0
         leaves = [waiting.accepted.leaf for waiting in flight.batch]
         bounds = [make_bound(self.shard, flight.sequence, leaves, index) for index in range(len(leaves))]
         return Appended(bounds, [waiting.accepted for waiting in flight.batch])

@@ -24,7 +24,7 @@ from veil.wire.placement.rounds import Open
 
 NO_NODE_LEFT = RoundFailure(reasons.NO_NODE_FITS, "no eligible node accepts it")
 
-TOLD_REFUSALS = (reasons.KEY_UNAVAILABLE, reasons.STORAGE_UNAVAILABLE)
+REPORTED_REFUSALS = (reasons.KEY_UNAVAILABLE, reasons.STORAGE_UNAVAILABLE)
 """Refusals by a node that has room. The user sees them in place of ``NoNodeFits``, because adding room would not help."""
 
 
@@ -37,16 +37,16 @@ def handout_for(epoch: KeyEpoch, profile: Profile, manner: Manner, group: Sequen
     return Handout(manner, progress, marks, marks_all=marks == steps[-1])
 
 
-def search_on(backlog: Backlog, group: Sequence[BacklogEntry], alike: Sequence[BacklogEntry], round: Round) -> bool:
-    """Moves the search on after a round that left ``group``. True if its nodes are full, and others are asked at once.
+def advance_search(backlog: Backlog, group: Sequence[BacklogEntry], alike: Sequence[BacklogEntry], round: Round) -> bool:
+    """Advances the search after a round that did not place ``group``. True if the next draw of nodes is asked at once.
 
-    ``alike`` are further replicas that wait, and for which a node is as full as for these.
+    ``alike`` are further waiting replicas that need the same room. They share the search.
     """
-    failed, opened, before = round.failed, round.open, group[0].search
-    assert failed is not None, "the round left replicas"
-    search = replace(before, draw=0 if failed.reason == reasons.CANDIDATES_WRONG else round.slice.draw)
-    answers, epoch = failed.answers, round.parts.key_epoch
-    has_none = failed.reason == reasons.NO_NODE_FITS if answers is None else _is_exhausted(epoch, opened, answers)
+    failure, opened, before = round.failure, round.open, group[0].search
+    assert failure is not None, "the round left replicas"
+    search = replace(before, draw=0 if failure.reason == reasons.CANDIDATES_WRONG else round.slice.draw)
+    answers, epoch = failure.answers, round.parts.key_epoch
+    has_none = failure.reason == reasons.NO_NODE_FITS if answers is None else _is_exhausted(epoch, opened, answers)
     if round.decided and (has_none or answers is None or answers.taken or not round.slice.sought):
         search = replace(search, draw=search.draw + 1)
     is_full = round.decided and has_none and opened.optimistic
@@ -58,36 +58,36 @@ def search_on(backlog: Backlog, group: Sequence[BacklogEntry], alike: Sequence[B
         return False
     backlog.follow_up(group, group[0].progress.after_none_fits() if epoch.seals_marks else group[0].progress, optimistic=True)
     for entry in group if not search.is_retry else ():
-        entry.decisions = max(0, entry.decisions - 1)  # the first search is owed to it, however large the cluster is
+        entry.decisions = max(0, entry.decisions - 1)  # the first search costs no credit, however large the cluster is
     return True
 
 
-def try_again(backlog: Backlog, group: Sequence[BacklogEntry], epoch: KeyEpoch, opened: Open, failed: RoundFailure) -> bool:
+def try_again(backlog: Backlog, group: Sequence[BacklogEntry], epoch: KeyEpoch, opened: Open, failure: RoundFailure) -> bool:
     """Makes ``group`` due at once and returns True, if the next attempt has a reason to end differently."""
-    if failed.answers is not None:
-        return _follow_up(backlog, group, epoch, opened, failed, failed.answers)
-    if failed.reason == reasons.NO_NODE_FITS and not opened.optimistic:
+    if failure.answers is not None:
+        return _follow_up(backlog, group, epoch, opened, failure, failure.answers)
+    if failure.reason == reasons.NO_NODE_FITS and not opened.optimistic:
         progress = group[0].progress.after_none_fits() if epoch.seals_marks else group[0].progress
         backlog.follow_up(group, progress, optimistic=True)
         return True
-    if failed.disputed and group[0].disputes < DISPUTES_MAX:
+    if failure.disputed and group[0].disputes < DISPUTES_MAX:
         for entry in group:
-            backlog.insist(entry, failed.disputed)
+            backlog.insist(entry, failure.disputed)
         return True
-    if all({exclusion.peer for exclusion in failed.without} - set(entry.left_out) for entry in group):
+    if all({exclusion.peer for exclusion in failure.without} - set(entry.left_out) for entry in group):
         for entry in group:
-            backlog.soon(entry, without=failed.without, spent=failed.reason == reasons.BUDGET_EXHAUSTED)
+            backlog.retry_without(entry, without=failure.without, spent=failure.reason == reasons.BUDGET_EXHAUSTED)
         return True
     return False
 
 
-def condition_after(failed: RoundFailure) -> tuple[str, str]:
-    """Returns the reason and the message for replicas that wait after ``failed``."""
-    told = failed if failed.answers is None else NO_NODE_LEFT
-    return condition_of(told.reason), told.message
+def condition_after(failure: RoundFailure) -> tuple[str, str]:
+    """Returns the reason and the message for replicas that wait after ``failure``."""
+    cause = failure if failure.answers is None else NO_NODE_LEFT
+    return condition_of(cause.reason), cause.message
 
 
-def behind_no_room(entry: BacklogEntry, message: str) -> tuple[str, str]:
+def explain_no_room(entry: BacklogEntry, message: str) -> tuple[str, str]:
     """Returns what the user is told when no node is left for a replica: what kept nodes away, if anything did."""
     if entry.refusal is not None:
         return entry.refusal.reason, entry.refusal.message
@@ -100,9 +100,9 @@ def behind_no_room(entry: BacklogEntry, message: str) -> tuple[str, str]:
 
 
 def _follow_up(
-    backlog: Backlog, group: Sequence[BacklogEntry], epoch: KeyEpoch, opened: Open, failed: RoundFailure, answers: OfferAnswers
+    backlog: Backlog, group: Sequence[BacklogEntry], epoch: KeyEpoch, opened: Open, failure: RoundFailure, answers: OfferAnswers
 ) -> bool:
-    """Goes on after a decision in which some node fits.
+    """Schedules a follow-up after a decision in which some node fits; False if none can help.
 
     If all that fit were marked and none got an offer, the optimistic decision is still due: a liar that always fits must not
     keep it away.
@@ -110,9 +110,9 @@ def _follow_up(
     exhausted = _is_exhausted(epoch, opened, answers)
     if exhausted and opened.optimistic:
         return False
-    if failed.reason == reasons.DECRYPTION_DISPUTED or (answers.refused and failed.reason in TOLD_REFUSALS):
+    if failure.reason == reasons.DECRYPTION_DISPUTED or (answers.refused and failure.reason in REPORTED_REFUSALS):
         for entry in group:
-            entry.refusal = failed
+            entry.refusal = failure
     backlog.follow_up(group, group[0].progress.after(answers, _marks(epoch, opened)), optimistic=opened.optimistic or exhausted)
     return True
 

@@ -40,7 +40,7 @@ class BacklogEntry:
 
     wanted: WantedReplica
     since_s: float
-    """Says when it was first wanted (monotonic)."""
+    """When it was first wanted (monotonic)."""
     due_s: float
     """When it may be tried again.
 
@@ -61,7 +61,7 @@ class BacklogEntry:
     disputes: int = 0
     """Attempts in a row that ended because members would not leave a node out."""
     optimistic: bool = False
-    """The next attempt rounds in favour of fitting: the last one said that nobody has room."""
+    """True if the next attempt rounds in favour of fitting, because the last one found no room."""
     relaxed: bool = False
     """The next attempt drops the preferred rules that keep replicas apart: no node that keeps them has room."""
     spent: bool = False
@@ -78,8 +78,8 @@ class BacklogEntry:
     """True if the present attempt has asked the owner's nodes first."""
     limit: RoundFailure | None = None
     """The limit that has narrowed the present attempt."""
-    setting: object = None
-    """Says what the last outcome depended on; when it changes, a new attempt is due."""
+    circumstances: object = None
+    """The circumstances that the last outcome depended on, beside capacities. When they change, a new attempt is due."""
 
 
 class Backlog:
@@ -102,22 +102,22 @@ class Backlog:
         return self._entries.get(key)
 
     def set_wanted(self, wanted: list[WantedReplica]) -> set[ReplicaKey]:
-        """Replaces the whole list, and returns the replicas that are not wanted any more."""
-        named = {one.key: one for one in wanted}
-        gone = set(self._entries) - set(named)
+        """Replaces the whole list, and returns the replicas that are no longer wanted."""
+        by_key = {replica.key: replica for replica in wanted}
+        gone = set(self._entries) - set(by_key)
         for key in gone:
             del self._entries[key]
             self._unheld.pop(key, None)
         now, self._of_template = self.local.now(), {}
-        for key, one in named.items():
+        for key, replica in by_key.items():
             if (entry := self._entries.get(key)) is None:
-                entry = self._entries[key] = self._unheld[key] = BacklogEntry(one, now, now, next(self._serials))
-            entry.wanted = one
+                entry = self._entries[key] = self._unheld[key] = BacklogEntry(replica, now, now, next(self._serials))
+            entry.wanted = replica
             self._of_template.setdefault((key.object_id, key.generation), []).append(entry)
         return gone
 
     def lost_holder(self, key: ReplicaKey) -> None:
-        """Notes that the replica's lease has ended, or that its holder wants to be rid of it."""
+        """Notes that the replica's lease has ended, or that its holder wants to be replaced."""
         if key in self._entries:
             self._unheld[key] = self._entries[key]
 
@@ -128,17 +128,17 @@ class Backlog:
     def due(
         self, is_unheld: Callable[[ReplicaKey], bool] = lambda key: True, under_way: Container[ReplicaKey] = ()
     ) -> list[list[BacklogEntry]]:
-        """Returns entries that wait and may be tried now, longest due first, those together that one round can place."""
+        """Returns the entries that may be tried now, longest due first, in groups that one round can place."""
         now = self.local.now()
         groups: dict[object, list[BacklogEntry]] = {}
         self._unheld = {key: entry for key, entry in self._unheld.items() if is_unheld(key)}
         due = [entry for key, entry in self._unheld.items() if entry.due_s <= now and key not in under_way]
         for entry in sorted(due, key=lambda entry: (entry.due_s, entry.serial)):
             key = entry.wanted.key
-            left_out = frozenset((peer, why.round) for peer, why in entry.left_out.items())
+            left_out = frozenset((peer, exclusion.round) for peer, exclusion in entry.left_out.items())
             attempt = (entry.optimistic, entry.relaxed, entry.progress, entry.reach, entry.limit is None)
-            alike = (key.object_id, key.generation, left_out, frozenset(entry.insisted), attempt)
-            groups.setdefault(alike, []).append(entry)
+            group_key = (key.object_id, key.generation, left_out, frozenset(entry.insisted), attempt)
+            groups.setdefault(group_key, []).append(entry)
         return list(groups.values())
 
     def count(self, object_id: ObjectId, generation: Generation) -> int:
@@ -149,15 +149,15 @@ class Backlog:
         """Returns the replicas of that template that are wanted, placed or not."""
         return list(self._of_template.get((object_id, generation), ()))
 
-    def of(self, shard: Shard) -> list[ReplicaKey]:
+    def keys_in(self, shard: Shard) -> list[ReplicaKey]:
         """Returns what is wanted in that shard, placed or not."""
         return [key for key in self._entries if shard_of(key.object_id) == shard]
 
     def entries(self) -> list[BacklogEntry]:
         return list(self._entries.values())
 
-    def later(
-        self, group: Sequence[BacklogEntry], setting: object, *, pause_s: float | None = None, least_s: float = 0.0
+    def back_off(
+        self, group: Sequence[BacklogEntry], circumstances: object, *, pause_s: float | None = None, least_s: float = 0.0
     ) -> None:
         """Backs off after an attempt that placed nothing, twice as long each time; then all nodes are asked again.
 
@@ -167,7 +167,7 @@ class Backlog:
         settings, now = self.local.settings, self.local.now()
         attempts, decisions = min(entry.attempts for entry in group), max(entry.decisions for entry in group)
         due_s = now + (self._pause_s(attempts, settings.backoff_max_s) if pause_s is None else pause_s)
-        pause = max((entry.pause for entry in group if entry.pause), key=lambda one: one.credit.paid_s, default=None)
+        pause = max((entry.pause for entry in group if entry.pause), key=lambda other: other.credit.paid_s, default=None)
         if decisions:
             credit = (pause.credit if pause else Credit()).after(decisions, settings, now)
             soonest_s = now + max(least_s, settings.backoff_min_s)
@@ -178,17 +178,17 @@ class Backlog:
         elif pause is not None:
             pause = Pause(pause.credit, max(pause.earliest_s, now + max(least_s, settings.backoff_min_s)))
         for entry in group:
-            entry.attempts, entry.due_s, entry.setting = min(attempts + 1, ATTEMPTS_COUNTED_MAX), due_s, setting
+            entry.attempts, entry.due_s, entry.circumstances = min(attempts + 1, ATTEMPTS_COUNTED_MAX), due_s, circumstances
             entry.decisions, entry.pause = 0, pause
             entry.progress = NO_PROGRESS if entry.progress is NO_PROGRESS else AFTER_BACK_OFF
             if due_s > now + 2 * settings.backoff_max_s:  # members will have forgotten the decisions that allow a later draw
                 entry.search = replace(entry.search, draw=entry.search.draw % (DRAWS_AHEAD_MAX + 1))
-            _forgive(entry)
+            _reset_attempt(entry)
 
-    def wait_for_room(self, group: Sequence[BacklogEntry], setting: object) -> None:
+    def wait_for_room(self, group: Sequence[BacklogEntry], circumstances: object) -> None:
         """Backs off for longer after decisions that found no room. The next attempt begins with the optimistic decision."""
         attempts, decisions = min(entry.attempts for entry in group), max(entry.decisions for entry in group)
-        self.later(group, setting, pause_s=self._pause_s(attempts, decisions * self.local.settings.waiting_max_s))
+        self.back_off(group, circumstances, pause_s=self._pause_s(attempts, decisions * self.local.settings.waiting_max_s))
         for entry in group:
             entry.optimistic = True
 
@@ -215,7 +215,7 @@ class Backlog:
         entry.attempts, entry.optimistic, entry.progress = min(attempts, ATTEMPTS_COUNTED_MAX), optimistic, AFTER_BACK_OFF
         entry.search = RoomSearch(is_retry=optimistic)
 
-    def soon(self, entry: BacklogEntry, *, without: Sequence[Exclusion], spent: bool) -> None:
+    def retry_without(self, entry: BacklogEntry, *, without: Sequence[Exclusion], spent: bool) -> None:
         """Lets the next attempt begin now, without the nodes that spoilt this one: it has a reason to end differently."""
         entry.left_out |= {PeerId(exclusion.peer): exclusion for exclusion in without}
         entry.spent |= spent
@@ -231,7 +231,7 @@ class Backlog:
         for entry in group:
             entry.relaxed, entry.optimistic = True, False
 
-    def reach_anew(self, group: Sequence[BacklogEntry], reach: RoundReach, limit: RoundFailure | None) -> None:
+    def change_reach(self, group: Sequence[BacklogEntry], reach: RoundReach, limit: RoundFailure | None) -> None:
         """Lets the attempt go on now, with other nodes. A node that has refused gets no second offer."""
         progress = PlacementProgress(refused=group[0].progress.refused) if group[0].progress.refused else NO_PROGRESS
         for entry in group:
@@ -239,16 +239,16 @@ class Backlog:
             entry.search = RoomSearch(draw=entry.search.draw, is_retry=entry.search.is_retry)
 
     def insist(self, entry: BacklogEntry, disputed: frozenset[PeerId]) -> None:
-        """Lets the next attempt begin now, and ask the nodes that members would not see left out."""
+        """Lets the next attempt begin now, with the nodes whose exclusion members have disputed."""
         for peer in disputed:
             entry.left_out.pop(peer, None)
         entry.insisted |= disputed
         entry.disputes += 1
 
-    def reconsider(self, entry: BacklogEntry, setting: object) -> None:
-        """Makes the entry due at once if ``setting`` differs from what its last outcome depended on."""
-        if entry.setting is not None and entry.setting != setting:
-            entry.attempts, entry.due_s, entry.setting = 0, self.local.now(), None
+    def reconsider(self, entry: BacklogEntry, circumstances: object) -> None:
+        """Makes the entry due at once if ``circumstances`` differs from what its last outcome depended on."""
+        if entry.circumstances is not None and entry.circumstances != circumstances:
+            entry.attempts, entry.due_s, entry.circumstances = 0, self.local.now(), None
 
     def reset_backoff(self, object_id: ObjectId, generation: Generation) -> None:
         """Lets the template's next back-off be the shortest."""
@@ -260,24 +260,24 @@ class Backlog:
         for entry in self.of_template(object_id, generation):
             entry.due_s = min(entry.due_s, due_s)
 
-    def begin_anew(self, entry: BacklogEntry, progress: PlacementProgress) -> None:
+    def restart(self, entry: BacklogEntry, progress: PlacementProgress) -> None:
         """Forgets what the decisions about a replica came to, because the places that they found are given back."""
         entry.due_s, entry.progress = min(entry.due_s, self.local.now()), progress
-        _forgive(entry)
+        _reset_attempt(entry)
 
-    def settled(self, key: ReplicaKey) -> None:
+    def note_placed(self, key: ReplicaKey) -> None:
         """Resets the back-off of a replica that has a place."""
         entry = self._entries.get(key)
         if entry is not None:
-            entry.attempts, entry.due_s, entry.setting, entry.search = 0, self.local.now(), None, RoomSearch()
+            entry.attempts, entry.due_s, entry.circumstances, entry.search = 0, self.local.now(), None, RoomSearch()
             entry.progress, entry.decisions, entry.pause = NO_PROGRESS, 0, None
-            _forgive(entry)
+            _reset_attempt(entry)
 
 
-def _forgive(entry: BacklogEntry) -> None:
+def _reset_attempt(entry: BacklogEntry) -> None:
     """Lets all nodes be asked again."""
     entry.left_out.clear()
     entry.insisted.clear()
-    entry.disputes, entry.refusal, entry.search = 0, None, entry.search.again()
+    entry.disputes, entry.refusal, entry.search = 0, None, entry.search.for_next_attempt()
     entry.optimistic = entry.relaxed = entry.spent = False
     entry.reach = entry.limit = None

@@ -8,7 +8,7 @@ from veil.placement.coordinator.leases import LeaseTable
 from veil.placement.coordinator.waiting.admission import CommitteeQueue
 from veil.placement.effects import Effects, Show
 from veil.placement.local import Local
-from veil.placement.rules.eligibility import anchored, runs_once
+from veil.placement.rules.eligibility import find_workload, runs_once
 from veil.types import ReplicaKey
 from veil.wire.placement.rounds import REASON_MAX_CHARS, InstanceStatus
 from veil.wire.released.sentences import IN_QUEUE
@@ -51,7 +51,7 @@ _CONDITIONS = {
     reasons.EPOCH_MISSING: reasons.EPOCH_MISSING,
     reasons.DEMAND_NOT_ANCHORED: reasons.DEMAND_NOT_IN_EPOCH,
 }
-"""How a round's end is told to people."""
+"""The condition that users see for each reason why a round has ended."""
 
 
 class _ShownCondition(NamedTuple):
@@ -69,11 +69,11 @@ _LOST = _ShownCondition(
 
 
 def condition_of(reason: str) -> str:
-    """Returns the condition for a reason; all that users cannot tell apart comes down to a quorum that did not come about."""
+    """Returns the condition that users see for a round's reason. Reasons without one of their own become QuorumMissing."""
     return _CONDITIONS.get(reason, reasons.QUORUM_MISSING)
 
 
-def _ahead(count: int) -> str:
+def _describe_position(count: int) -> str:
     """Returns the count in words. A large one is rounded, so that a long queue changes few messages."""
     if count <= 1:
         return "1 workload is ahead" if count else "it is next"
@@ -98,7 +98,7 @@ class Conditions:
         """True if a reason was shown for the replica."""
         return key in self._shown
 
-    def of(self, key: ReplicaKey) -> tuple[str, str]:
+    def last_shown(self, key: ReplicaKey) -> tuple[str, str]:
         """Returns the reason and the message that were shown last; empty for none."""
         condition = self._shown.get(key, _NONE)
         return condition.reason, condition.message
@@ -107,8 +107,8 @@ class Conditions:
         """True if the replica has had its one run, and gets no other node."""
         return self._shown.get(key, _NONE).has_ended
 
-    def heard(self, key: ReplicaKey, status: InstanceStatus) -> None:
-        """Takes a holder's status. The success of a replica that runs at most once outlasts its lease."""
+    def note_status(self, key: ReplicaKey, status: InstanceStatus) -> None:
+        """Notes a holder's status. The success of a replica that runs at most once outlasts its lease."""
         self.forget(key)
         if status.phase == "Succeeded" and runs_once(self.local.view, key.object_id):
             self._shown[key] = _SUCCEEDED
@@ -127,7 +127,7 @@ class Conditions:
         return [Show(key, status)]
 
     def forget(self, key: ReplicaKey) -> None:
-        """Forgets a replica that does not wait any more."""
+        """Forgets a replica that no longer waits."""
         self._shown.pop(key, None)
         self._queued_s.pop(key, None)
 
@@ -140,17 +140,17 @@ class Conditions:
 
         An outcome stays shown while the next attempt runs. For a replica that runs and is to move, only its holder is told.
         """
-        reason, message = self.told(key, reason, message)
+        reason, message = self.adjust_for_data(key, reason, message)
         before, lease = self._shown.get(key, _NONE), self._leases.get(key)
-        busy = reason in (reasons.PLACING, reasons.APPENDING)
+        is_in_progress = reason in (reasons.PLACING, reasons.APPENDING)
         if lease is not None:
-            lease.hindrance = lease.hindrance if busy and lease.hindrance in _CONDITIONS.values() else reason
+            lease.hindrance = lease.hindrance if is_in_progress and lease.hindrance in _CONDITIONS.values() else reason
             return []
         if self.has_ended(key):
             return []
-        shows_new_words = reason in _SITE_REASONS or is_queued or before.is_queued
-        is_known = before.reason == reason and (before.message == message or not shows_new_words)
-        if is_known or (busy and before.reason in _CONDITIONS.values()):
+        follows_message = reason in _SITE_REASONS or is_queued or before.is_queued
+        is_known = before.reason == reason and (before.message == message or not follows_message)
+        if is_known or (is_in_progress and before.reason in _CONDITIONS.values()):
             return []
         self._shown[key] = _ShownCondition(reason, message, is_queued)
         if is_queued:
@@ -178,16 +178,16 @@ class Conditions:
         effects: Effects = []
         for place, keys in enumerate(waiting):
             if due := [key for key in keys if shows_all or not self._shown.get(key, _NONE).is_queued]:
-                message = f"{IN_QUEUE}: {_ahead(queue.ahead_of(place))}"
+                message = f"{IN_QUEUE}: {_describe_position(queue.ahead_of(place))}"
                 effects += [effect for key in due for effect in self.show(key, reasons.PLACING, message, is_queued=True)]
         return effects
 
-    def told(self, key: ReplicaKey, reason: str, message: str) -> tuple[str, str]:
+    def adjust_for_data(self, key: ReplicaKey, reason: str, message: str) -> tuple[str, str]:
         """Returns the reason and the message that the user gets: room on other nodes would not help a replica that has data."""
         if reason == reasons.NO_NODE_FITS and self._has_data(key):
             return reasons.DATA_STAYS, "the node that has its data is unreachable, or does not accept it"
         return reason, message
 
     def _has_data(self, key: ReplicaKey) -> bool:
-        found = anchored(self.local.view, key.object_id)
-        return found is not None and bool(found.envelope.steering.place(key.replica))
+        workload = find_workload(self.local.view, key.object_id)
+        return workload is not None and bool(workload.envelope.steering.place(key.replica))

@@ -38,8 +38,8 @@ class Countersigner:
         self._unheard: dict[ReplicaKey, tuple[Digest, float]] = {}
         """The signed leaves whose winners have not renewed yet, and until when they may."""
 
-    def heard(self, leaf: Leaf) -> None:
-        """Notes that the lease table knows from now on whether the leaf's node holds the replica."""
+    def note_renewal(self, leaf: Leaf) -> None:
+        """Notes that the winner of a signed leaf has renewed, so the lease table tracks it from now on."""
         if (key := key_of(leaf)) in self._unheard and self._unheard[key][0] == hash_of(leaf):
             del self._unheard[key]
 
@@ -53,18 +53,18 @@ class Countersigner:
         """Signs ``leaves`` in the present term: all of them or, where it returns None, none."""
         term, hashes = self.local.ranking.term(), [hash_of(leaf) for leaf in leaves]
         now, lease_s = self.local.now(), self.local.settings.lease_s
-        wanted = dict(zip(map(key_of, leaves), hashes, strict=True))
+        by_key = dict(zip(map(key_of, leaves), hashes, strict=True))
         may_replace = self.local.standby.stands and now >= self._began_s + lease_s
-        vacant = [key for key in wanted if may_replace and not self.is_taken(key)]
+        vacant = [key for key in by_key if may_replace and not self.is_taken(key)]
         try:
-            free = self._signed.sign(term, wanted, instead_of=set(self._leases.given_up.values()), vacant=vacant)
+            is_recorded = self._signed.sign(term, by_key, instead_of=set(self._leases.given_up.values()), vacant=vacant)
         except StorageUnavailable as error:
             log.error("this coordinator cannot countersign: %s", error.message)
             return None
-        if not free:
+        if not is_recorded:
             return None
-        self._unheard = {key: awaited for key, awaited in self._unheard.items() if now < awaited[1]}
-        self._unheard |= {key: (hashed, now + lease_s) for key, hashed in wanted.items()}
+        self._unheard = {key: entry for key, entry in self._unheard.items() if now < entry[1]}
+        self._unheard |= {key: (leaf_hash, now + lease_s) for key, leaf_hash in by_key.items()}
         return Countersignature(shard=shard, term=term, after=after, root=root_of(hashes))
 
     def on_countersign(self, sender: PeerId, request: Countersign | MarkCountersign) -> Effects:
@@ -74,8 +74,8 @@ class Countersigner:
         except (Untrusted, FheUnavailable) as error:
             log.info("refused to countersign for %s: %s", sender.hex()[:16], error.message)
             return []
-        said = self.sign(Shard(opened.shard), request.after, request.leaves)
-        return [self.local.send(sender, said)] if said is not None else []
+        statement = self.sign(Shard(opened.shard), request.after, request.leaves)
+        return [self.local.send(sender, statement)] if statement is not None else []
 
     def _check(self, sender: PeerId, request: Countersign | MarkCountersign) -> Open:
         """Returns the opening if this node may sign the request. Raises Untrusted, FheUnavailable."""
@@ -94,12 +94,12 @@ class Countersigner:
         if is_trial(self.local.view, ObjectId(opened.object_id)):
             raise Untrusted("a trial is never bound")
         self._check_leaves(opened, request)
-        self._check_news(shard, sender, request.after)
+        self._check_no_later_append(shard, sender, request.after)
         check_claim(self.local.cluster, parts, opened, request, self.local.cannot_check(opened.round))
         return opened
 
     def _check_leaves(self, opened: Open, request: Countersign | MarkCountersign) -> None:
-        """Checks that the leaves are of this round and its winner, each for another replica that nobody else holds."""
+        """Checks that the leaves are of this round and its winner, each for another replica that no other node holds."""
         transcript = transcript_of(request)
         expected = (request.winner, opened.object_id, opened.generation, opened.round, opened.epoch, transcript)
         for leaf in request.leaves:
@@ -112,15 +112,17 @@ class Countersigner:
         if len(set(replicas)) != len(replicas) or not set(replicas) <= set(opened.replicas):
             raise Untrusted("the replicas do not belong to the round")
 
-    def _check_news(self, shard: Shard, sender: PeerId, after: int) -> None:
-        """What its author did not know of when it decided would make the round void, as it does for an append."""
+    def _check_no_later_append(self, shard: Shard, sender: PeerId, after: int) -> None:
+        """Raises Untrusted if another coordinator has appended since sequence ``after``, which voids the round."""
         view = self.local.view
         if after > 0 and view.log_at(shard, after) is None:
             raise Untrusted("this node has not seen the append yet")
-        own = next((node for node in view.nodes() if node.peer == sender), None)
+        sender_row = next((node for node in view.nodes() if node.peer == sender), None)
         sequence = after + 1
         while (row := view.log_at(shard, sequence)) is not None:
-            is_own = own is not None and own.confirmed_operator == row.sender and own.is_of(row.sender, row.block)
+            is_own = (
+                sender_row is not None and sender_row.confirmed_operator == row.sender and sender_row.is_of(row.sender, row.block)
+            )
             if self.local.ranking.counts(row) and not is_own:
                 raise Untrusted("another coordinator has appended since")
             sequence += 1

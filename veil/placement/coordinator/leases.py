@@ -17,7 +17,7 @@ from veil.placement.gate.claims import ReplicaClaim, is_endorsed, is_listed, nee
 from veil.placement.local import Local
 from veil.placement.log.bindings import is_bound, rank_of
 from veil.placement.log.leaves import hash_of, key_of
-from veil.placement.rules.eligibility import WORKLOAD, Anchored, anchored
+from veil.placement.rules.eligibility import WORKLOAD, AnchoredWorkload, find_workload
 from veil.placement.rules.numbers import is_above, may_stay_above
 from veil.placement.settings import SILENT_LEASES, UNHEARD_LEASES
 from veil.types import Digest, ObjectId, PeerId, ReplicaKey, Shard
@@ -35,10 +35,10 @@ class Lease:
     renewed: bool
     status: InstanceStatus
     moving: bool = False
-    """True if the holder wants to be rid of the replica."""
+    """True if the holder wants to be replaced."""
     hindrance: str = ""
-    """Says why no other node has taken over what is moving."""
-    said: Renew | None = None
+    """Why no other node has taken over a moving replica."""
+    last_renewal: Renew | None = None
     """The holder's last renewal. Its proof was checked."""
 
     @property
@@ -47,7 +47,7 @@ class Lease:
 
     @property
     def could_start(self) -> bool:
-        """True if its winner lacks nothing but the word that no other node holds the replica."""
+        """True if its winner lacks only the confirmation that no other node holds the replica."""
         waits = (reasons.WAITING_FOR_FINALITY, reasons.WAITING_FOR_KEY)
         return self.renewed and self.status.reason not in waits
 
@@ -63,10 +63,9 @@ class LeaseTable:
         self._retired: set[ReplicaKey] = set()
         """Replicas that are no longer wanted."""
         self._retiring: dict[ReplicaKey, None] = {}
-        """Those of them that have not gone yet."""
+        """The retired replicas that a node may still hold."""
         self.given_up: dict[ReplicaKey, Digest] = {}
-        """The leaves of the last holders that have fallen silent. They may run on: only an append tells them that others have the
-        replicas."""
+        """The leaves of holders that fell silent. They may still run, and learn of their successors only from an append."""
         self._late: list[ReplicaKey] = []
         self._late_until_s = float("-inf")
         """Until then no other leases than those of ``_late`` can be over."""
@@ -78,7 +77,7 @@ class LeaseTable:
         self.knows_for: Callable[[Shard, PeerId], bool] = lambda shard, peer: False
         """True if this node, which does not act, can inform one that acts and has only just begun (:class:`Shards`)."""
         self.on_unheld: Callable[[ReplicaKey], None] = lambda key: None
-        """Called when a lease ends, or its holder wants to be rid of the replica."""
+        """Called when a lease ends, or its holder wants to be replaced."""
 
     def get(self, key: ReplicaKey) -> Lease | None:
         return self._leases.get(key)
@@ -86,12 +85,12 @@ class LeaseTable:
     def all(self) -> dict[ReplicaKey, Lease]:
         return dict(self._leases)
 
-    # what is heard
+    # renewals
 
-    def opened(self, sender: PeerId, signed: Signed) -> Renew:
+    def open_renewal(self, sender: PeerId, signed: Signed) -> Renew:
         """Returns the renewal in ``signed``, and verifies a holder's only once. Raises SignatureInvalid or WireInvalid."""
-        if signed.signer == sender and (known := self._opened.get(signed)) is not None:
-            return known
+        if signed.signer == sender and (cached := self._opened.get(signed)) is not None:
+            return cached
         renew = open_signed(signed, self.local.cluster, Renew, by=sender)
         lease = self._leases.get(key := key_of(renew.bound.leaf))
         if lease is not None and lease.peer == sender:
@@ -103,9 +102,13 @@ class LeaseTable:
         if (signed := self._signed.pop(key, None)) is not None:
             del self._opened[signed]
 
-    def _is_bound(self, known: Lease | None, bound: AnyBound) -> bool:
+    def _is_bound(self, current: Lease | None, bound: AnyBound) -> bool:
         """True if the leaf counts now. The hashes and signatures of a lease's proof are checked only once."""
-        return is_bound(self.local, bound, sound=known is not None and known.said is not None and known.said.bound == bound)
+        return is_bound(
+            self.local,
+            bound,
+            sound=current is not None and current.last_renewal is not None and current.last_renewal.bound == bound,
+        )
 
     def begin(self, bound: AnyBound) -> None:
         """Begins the lease of a leaf that this node appended, or signed with another coordinator.
@@ -113,10 +116,10 @@ class LeaseTable:
         Its winner has one lease to be heard.
         """
         key = key_of(bound.leaf)
-        known = self._leases.get(key)
-        if known is not None and known.bound.leaf == bound.leaf:
-            known.bound = self._surer(known.bound, bound)
-        elif known is None or rank_of(known.bound) < rank_of(bound):
+        current = self._leases.get(key)
+        if current is not None and current.bound.leaf == bound.leaf:
+            current.bound = self._stronger_proof(current.bound, bound)
+        elif current is None or rank_of(current.bound) < rank_of(bound):
             waiting = InstanceStatus(phase="Pending", reason=reasons.STARTING, observed_s=self.local.wall_s())
             self._put(key, Lease(bound, self.local.now(), False, waiting))
 
@@ -138,7 +141,7 @@ class LeaseTable:
             self._earlier.pop(key, None)
 
     def _drop(self, key: ReplicaKey) -> bool:
-        """Ends a lease; True if no node holds the replica any more. An earlier holder that is still there has it again."""
+        """Ends a lease; True if the replica has no holder then. An earlier holder that still runs gets the lease back."""
         del self._leases[key]
         self.on_unheld(key)
         self._forget_signed(key)
@@ -157,15 +160,15 @@ class LeaseTable:
         An excluded node's replica of an old template never begins to count: the gate would not show it to the controller.
         """
         local, leaf = self.local, renew.bound.leaf
-        known = self._leases.get(key_of(leaf))
-        is_known = known is not None and known.bound.leaf == leaf
+        current = self._leases.get(key_of(leaf))
+        is_known = current is not None and current.bound.leaf == leaf
         if is_known and renew.status.reason == reasons.STOPPED:
             return True
         if not is_listed(local.view, leaf.peer, leaf.object_id):
-            found = anchored(local.view, ObjectId(leaf.object_id))
-            stays = is_known or found is None or found.generation <= leaf.generation
+            workload = find_workload(local.view, ObjectId(leaf.object_id))
+            stays = is_known or workload is None or workload.generation <= leaf.generation
             return stays and not needs_endorsements(local.view)
-        begins = known is not None and not known.renewed
+        begins = current is not None and not current.renewed
         if not needs_endorsements(local.view) or (is_known and (begins or workload_of(local.view, leaf.object_id) is None)):
             return True
         return not local.recent_committees() or is_endorsed(local, ReplicaClaim(renew.bound, endorsements))
@@ -175,82 +178,79 @@ class LeaseTable:
         key = key_of(renew.bound.leaf)
         if not acting or not is_bound(self.local, renew.bound):
             return RenewReply(keep=True)
-        found, reason = anchored(self.local.view, key.object_id), self._unwanted(key)
-        if found is not None and key.generation < found.generation and key not in self._leases:
+        workload, reason = find_workload(self.local.view, key.object_id), self._unwanted_reason(key)
+        if workload is not None and key.generation < workload.generation and key not in self._leases:
             reason = reasons.RETIRED
         elif self._is_outranked(self._leases.get(key), renew.bound):
             reason = reasons.SUPERSEDED
         return RenewReply(keep=not reason, reason=reason)
 
-    def heard(self, sender: PeerId, renew: Renew) -> bool:
-        """Takes a renewal in.
-
-        False when it changes nothing: forged, a leaf that does not count as seen here, or of an earlier holder.
-        """
+    def record_renewal(self, sender: PeerId, renew: Renew) -> bool:
+        """Records a renewal. False if it is forged, is from an earlier holder, or has a leaf that does not count here."""
         bound, key = renew.bound, key_of(renew.bound.leaf)
-        known, stopped = self._leases.get(key), renew.status.reason == reasons.STOPPED
-        if bound.leaf.peer != sender or not self._is_bound(known, bound):
+        current, stopped = self._leases.get(key), renew.status.reason == reasons.STOPPED
+        if bound.leaf.peer != sender or not self._is_bound(current, bound):
             return False
-        same = known if known is not None and known.bound.leaf == bound.leaf else None
-        surest = self._surer(same.bound, bound) if same is not None else bound
-        lease = Lease(surest, self.local.now(), True, renew.status, renew.moving, said=renew)
-        if self._is_outranked(known, bound):
+        same = current if current is not None and current.bound.leaf == bound.leaf else None
+        strongest = self._stronger_proof(same.bound, bound) if same is not None else bound
+        lease = Lease(strongest, self.local.now(), True, renew.status, renew.moving, last_renewal=renew)
+        if self._is_outranked(current, bound):
             if stopped:
                 self._forget_earlier(key, sender)
-            elif known is not None and known.peer != sender:
+            elif current is not None and current.peer != sender:
                 self._earlier.setdefault(key, {})[sender] = lease
             return False
         if stopped:
-            return known is None or self._drop(key)
+            return current is None or self._drop(key)
         if same is not None:
             lease.hindrance = same.hindrance
-            self.repeats += same.said == renew
+            self.repeats += same.last_renewal == renew
         self._put(key, lease)
         return True
 
-    def _surer(self, known: AnyBound, said: AnyBound) -> AnyBound:
-        """Returns the surer of two proofs for one leaf.
+    def _stronger_proof(self, current: AnyBound, received: AnyBound) -> AnyBound:
+        """Returns the stronger of two proofs for one leaf.
 
-        That is an append, also one that its winner has not seen yet, unless the log has another there.
+        An append is stronger than signatures, unless the log has another append at its sequence.
         """
-        if isinstance(known, Bound) and isinstance(said, Countersigned):
-            row = self.local.view.log_at(known.shard, known.sequence)
-            return known if row is None or row.root == known.root else said
-        return said
+        if isinstance(current, Bound) and isinstance(received, Countersigned):
+            row = self.local.view.log_at(current.shard, current.sequence)
+            return current if row is None or row.root == current.root else received
+        return received
 
-    def _is_outranked(self, known: Lease | None, bound: AnyBound) -> bool:
+    def _is_outranked(self, current: Lease | None, bound: AnyBound) -> bool:
         """True if another leaf for the replica counts instead of this one.
 
         A holder that was given up does not come back beside its successor.
         """
-        if known is None or known.bound.leaf == bound.leaf:
+        if current is None or current.bound.leaf == bound.leaf:
             return False
-        return self.given_up.get(key_of(bound.leaf)) == hash_of(bound.leaf) or rank_of(known.bound) > rank_of(bound)
+        return self.given_up.get(key_of(bound.leaf)) == hash_of(bound.leaf) or rank_of(current.bound) > rank_of(bound)
 
     def reply(self, renew: Renew, *, acting: bool, informed: bool, heard: bool = False) -> RenewReply:
         """Returns what the holder is told. Only an acting coordinator ends a binding, and only for what it knows.
 
-        ``informed``: it has listened long enough to know of every holder. ``heard``: :meth:`heard` has just accepted the renewal,
-        so its leaf counts.
+        ``informed``: it has listened long enough to know of every holder. ``heard``: :meth:`record_renewal` has just accepted the
+        renewal, so its leaf counts.
         """
         key = key_of(renew.bound.leaf)
-        known = self._leases.get(key)
-        if known is not None and self._is_outranked(known, renew.bound):
-            runs_on = renew.moving and not known.could_start
+        current = self._leases.get(key)
+        if current is not None and self._is_outranked(current, renew.bound):
+            runs_on = renew.moving and not current.could_start
             return RenewReply(keep=runs_on, reason="" if runs_on else reasons.SUPERSEDED)
         shard, holder = Shard(renew.bound.shard), PeerId(renew.bound.leaf.peer)
         informed = informed or self.knows_for(shard, holder)
-        if not (heard or self._is_bound(known, renew.bound)):
+        if not (heard or self._is_bound(current, renew.bound)):
             return RenewReply(keep=True)
         if not acting:
             return RenewReply(keep=True, informed=informed and key not in self._earlier)
-        if reason := self._unwanted(key):
+        if reason := self._unwanted_reason(key):
             return RenewReply(keep=False, reason=reason, informed=informed)
-        hindrance = known.hindrance if known is not None and renew.moving else ""
+        hindrance = current.hindrance if current is not None and renew.moving else ""
         return RenewReply(keep=True, reason=hindrance, informed=informed and key not in self._earlier)
 
-    def refused(self, sender: PeerId, decline: Decline) -> list[ReplicaKey]:
-        """Ends at once, and returns, the leases of replicas that their winner says it does not hold (any more)."""
+    def drop_declined(self, sender: PeerId, decline: Decline) -> list[ReplicaKey]:
+        """Ends the leases that their winner has declined, and returns the replicas that have no holder then."""
         over = [
             key
             for key, lease in self._leases.items()
@@ -258,16 +258,16 @@ class LeaseTable:
         ]
         return [key for key in over if self._drop(key)]
 
-    def unappended(self) -> list[Countersigned]:
-        """Returns what holders have by signatures alone."""
+    def unappended_proofs(self) -> list[Countersigned]:
+        """Returns the proofs of holders that are bound by signatures alone."""
         return [lease.bound for lease in self._leases.values() if lease.renewed and isinstance(lease.bound, Countersigned)]
 
-    # what is wanted
+    # retirement
 
     def retire(self, key: ReplicaKey) -> None:
         """Retires a replica whose Instance object is gone, or is to go: its holder is to stop.
 
-        Also where it had gone before: another coordinator's late word can bring the object back, which ends with the next Gone.
+        This also applies to a replica that had gone before, because another coordinator's late report can bring its object back.
         """
         self._retired.add(key)
         self._retiring[key] = None
@@ -281,43 +281,47 @@ class LeaseTable:
         """True if the replica is no longer wanted: its renewals are not shown, or its Instance object would come back."""
         return key in self._retired
 
-    def retiring(self) -> list[ReplicaKey]:
+    def retiring_keys(self) -> list[ReplicaKey]:
         """Returns retired replicas that have not gone yet."""
         return list(self._retiring)
 
-    def has_gone(self, key: ReplicaKey) -> None:
+    def note_gone(self, key: ReplicaKey) -> None:
         """Notes that no node holds the retired replica. Should a holder turn up yet, it is told to stop."""
         self._retiring.pop(key, None)
 
-    def staying(self, found: Anchored) -> set[int]:
+    def staying_replicas(self, workload: AnchoredWorkload) -> set[int]:
         """Returns the numbers of the present template's replicas that a node holds and is to keep."""
-        own = ((key, lease) for key, lease in self._leases.items() if key[:2] == (found.object_id, found.generation))
+        own = ((key, lease) for key, lease in self._leases.items() if key[:2] == (workload.object_id, workload.generation))
         return {key.replica for key, lease in own if not lease.moving and key not in self._retired}
 
-    def shown(self, renew: Renew) -> InstanceStatus:
+    def status_to_show(self, renew: Renew) -> InstanceStatus:
         """Returns the holder's status. A replica that is to move and cannot be placed gets a reason, so that it is replaced."""
         key = key_of(renew.bound.leaf)
-        found = anchored(self.local.view, key.object_id) if renew.moving else None
-        return replace(renew.status, reason=reasons.SCALED_DOWN) if found is not None and is_above(found, key) else renew.status
+        workload = find_workload(self.local.view, key.object_id) if renew.moving else None
+        return (
+            replace(renew.status, reason=reasons.SCALED_DOWN)
+            if workload is not None and is_above(workload, key)
+            else renew.status
+        )
 
-    def _unwanted(self, key: ReplicaKey) -> str:
+    def _unwanted_reason(self, key: ReplicaKey) -> str:
         """Returns why no node is to hold ``key``; empty when one may. Its append is in this view, so its workload once was."""
         if key in self._retired:
             return reasons.RETIRED
         row = self.local.view.object(WORKLOAD, key.object_id)
         if row is None or row.deleting:
             return reasons.DELETED
-        found = anchored(self.local.view, key.object_id)
-        if found is not None and is_above(found, key) and not may_stay_above(found):
+        workload = find_workload(self.local.view, key.object_id)
+        if workload is not None and is_above(workload, key) and not may_stay_above(workload):
             return reasons.SCALED_DOWN
         return ""
 
     # time
 
-    def expired(self) -> list[ReplicaKey]:
-        """Drops and returns the leases that are over: silent for a lease and not alive for SWIM, or silent for longer.
+    def drop_expired(self) -> list[ReplicaKey]:
+        """Drops the leases that are over, and returns the replicas that have no holder then.
 
-        They are dropped.
+        A lease is over after ``lease_s`` of silence if SWIM calls its node gone, and after a longer silence otherwise.
         """
         late = self._late_keys()
         for key in late:
@@ -329,15 +333,20 @@ class LeaseTable:
         return [key for key in over if self._drop(key)]
 
     def _late_keys(self) -> list[ReplicaKey]:
-        """Returns all replicas whose leases can be over. Each tick asks, and only two in a lease's time look at all leases."""
+        """Returns the replicas whose leases may be over.
+
+        Every tick calls it, so it scans all leases only twice in ``lease_s``.
+        """
         now, half_s = self.local.now(), self.local.settings.lease_s / 2
         if now >= self._late_until_s:
-            silent = {key for key, others in self._earlier.items() if any(now - one.heard_s >= half_s for one in others.values())}
+            silent = {
+                key for key, others in self._earlier.items() if any(now - lease.heard_s >= half_s for lease in others.values())
+            }
             self._late = [key for key, lease in self._leases.items() if now - lease.heard_s >= half_s or key in silent]
             self._late_until_s = now + half_s
         return self._late
 
-    def _everybody(self) -> list[Lease]:
+    def _all_with_earlier(self) -> list[Lease]:
         """Returns all leases, also those of earlier holders."""
         return [*self._leases.values(), *(lease for earlier in self._earlier.values() for lease in earlier.values())]
 
@@ -349,7 +358,7 @@ class LeaseTable:
 
     def holds(self, peer: PeerId) -> bool:
         """True if ``peer`` has a lease that is not over."""
-        return any(lease.peer == peer and not self._is_over(lease) for lease in self._everybody())
+        return any(lease.peer == peer and not self._is_over(lease) for lease in self._all_with_earlier())
 
     def unheard(self) -> list[Lease]:
         """Returns the leases of own leaves whose winner has not renewed yet, and is to be told again."""

@@ -38,50 +38,54 @@ class MarkReading:
         self._parts = parts
         self._question = question
         self._secret = local.random.bytes(32)
-        self._given: Answers = {}
+        self._answers: Answers = {}
         self._quorum: tuple[int, ...] = ()
         """The quorum whose boxes were handed out last."""
         self._evaluation = Digest(b"")
         self._silent: dict[PeerId, Send] = {}
         """The boxes that wait for an answer."""
         self._disputing: set[PeerId] = set()
-        self._shown: dict[PeerId, MarkProof] = {}
+        self._marks: dict[PeerId, MarkProof] = {}
         self._handed_s = 0.0
         self._sent_s = 0.0
         self.liars: set[int] = set()
-        self.somebody_fits = False
+        self.some_node_fits = False
 
     @property
     def waits(self) -> bool:
         """True for ``marks_s`` while a candidate is silent; for ``offer_s`` while no mark is shown, to save the decision."""
-        limit_s = self.local.settings.marks_s if self._shown else self.local.settings.offer_s
+        limit_s = self.local.settings.marks_s if self._marks else self.local.settings.offer_s
         return bool(self._silent) and self.local.now() < self._handed_s + limit_s
 
     @property
     def disputed(self) -> bool:
-        """True after any dispute, even with marks enough: else a member that spoils all boxes but one would pick that node if it
-        is marked, and see from the larger quorum that it is not.
+        """True if any candidate disputes its boxes, even if enough marks were shown.
+
+        Otherwise a member could spoil all boxes but one. It would pick that node if it is marked, and learn from the larger
+        quorum that it is not.
         """
         return bool(self._disputing)
 
-    def takes(self, answer: MemberAnswer) -> bool:
+    def accepts(self, answer: MemberAnswer) -> bool:
         return len(answer.boxes) == len(self._question.committed)
 
-    def open(self, quorum: tuple[int, ...], given: Answers) -> Effects:
+    def open(self, quorum: tuple[int, ...], answers: Answers) -> Effects:
         """Opens "none fits" and hands out the boxes; those of an enlarged quorum go to the candidates that still need them."""
-        evaluation = Digest(next(iter(given.values())).partial.evaluation)
+        evaluation = Digest(next(iter(answers.values())).partial.evaluation)
         if self._quorum and evaluation != self._evaluation:
             raise DecryptionDisputed("the enlarged quorum decrypted another result", hint="decide again")
-        self._given, self._evaluation = given, evaluation
-        opened = self._parts.combiner.open_rows(quorum, partials_of(given), 1)
+        self._answers, self._evaluation = answers, evaluation
+        opened = self._parts.combiner.open_rows(quorum, partials_of(answers), 1)
         self.liars |= set(opened.liars)
-        self.somebody_fits |= opened.bits == [0]
-        if not self.somebody_fits:
+        self.some_node_fits |= opened.bits == [0]
+        if not self.some_node_fits:
             return []
         needing = {*self._silent, *self._disputing} if self._quorum else set(self._question.committed)
         self._quorum, self._disputing = quorum, set()
         self._handed_s = self._sent_s = self.local.now()
-        self._silent = {peer: self._boxes(peer, index) for index, peer in enumerate(self._question.committed) if peer in needing}
+        self._silent = {
+            peer: self._send_boxes(peer, index) for index, peer in enumerate(self._question.committed) if peer in needing
+        }
         return list(self._silent.values())
 
     def on_mark(self, signer: PeerId, answer: MarkAnswer) -> None:
@@ -100,17 +104,17 @@ class MarkReading:
         self._sent_s = self.local.now()
         return list(self._silent.values())
 
-    def chosen(self) -> dict[PeerId, ChoiceProof]:
-        return {peer: self._shown[peer] for peer in sorted(self._shown, key=lambda peer: sha256(self._secret + peer))}
+    def chosen_nodes(self) -> dict[PeerId, ChoiceProof]:
+        return {peer: self._marks[peer] for peer in sorted(self._marks, key=lambda peer: sha256(self._secret + peer))}
 
     def offers(self, handout: Handout, replicas: Sequence[int]) -> Offers:
-        return handout.offers(list(self.chosen()), replicas)
+        return handout.offers(list(self.chosen_nodes()), replicas)
 
     def shortfall(self, offering: Offering) -> RoundFailure:
-        """Names no node that refused to anybody: the answers stay with the coordinator."""
+        """Returns why replicas are left. It excludes no node that refused, so the answers stay with the coordinator."""
         disputed = RoundFailure(reasons.DECRYPTION_DISPUTED, "candidates could not open their marks")
-        failed = disputed if self._disputing and not self._shown else offering.refusal
-        return replace(failed, answers=offering.offers.answers)
+        failure = disputed if self._disputing and not self._marks else offering.refusal
+        return replace(failure, answers=offering.offers.answers)
 
     def transcript(self, offered: Collection[PeerId]) -> MarkTranscript:
         return MarkTranscript(
@@ -118,18 +122,18 @@ class MarkReading:
             inputs=self._question.signed_inputs,
             exclusions=self._question.signed_exclusions,
             evaluation=self._evaluation,
-            partials=tuple(one.signed for one in self._given.values()),
-            shown=tuple(ShownMark(candidate=peer, parts=self._shown[peer].parts) for peer in sorted(offered)),
+            partials=tuple(answer.signed for answer in self._answers.values()),
+            shown=tuple(ShownMark(candidate=peer, parts=self._marks[peer].parts) for peer in sorted(offered)),
         )
 
-    def _boxes(self, peer: PeerId, index: int) -> Send:
+    def _send_boxes(self, peer: PeerId, index: int) -> Send:
         question = self._question
         boxes = MarkBoxes(
             open=question.signed_open,
             members=self._quorum,
             evaluation=self._evaluation,
             transcript=transcript_root(question.signed_open, question.signed_inputs, self._evaluation),
-            boxes=tuple(one.boxes[index] for one in self._given.values()),
+            boxes=tuple(answer.boxes[index] for answer in self._answers.values()),
         )
         return self.local.send(peer, boxes)
 
@@ -145,5 +149,5 @@ class MarkReading:
             log.warning("round %s: a candidate showed no valid mark: %s", question.open.round.hex()[:8], error.message)
             return False
         self.liars |= set(mark.liars)
-        self._shown[signer] = replace(proof, members=members, checked=mark.checked)
+        self._marks[signer] = replace(proof, members=members, checked=mark.checked)
         return True

@@ -9,7 +9,7 @@ from veil.placement.coordinator.backlog import BacklogEntry
 from veil.placement.ports import ClusterView
 from veil.placement.rules.apart import NO_RULES, Tally, excluded_nodes
 from veil.placement.rules.company import keeps_company, strangers_of
-from veil.placement.rules.eligibility import Anchored, eligible
+from veil.placement.rules.eligibility import AnchoredWorkload, eligible_nodes
 from veil.placement.rules.groups import is_group
 from veil.placement.rules.reach import out_of_reach
 from veil.types import PeerId
@@ -32,9 +32,9 @@ class AskedNodes:
     """The reason and the message if there can be no round."""
 
 
-def narrowed(
+def choose_nodes(
     view: ClusterView,
-    found: Anchored,
+    workload: AnchoredWorkload,
     group: Sequence[BacklogEntry],
     exclusions: list[Exclusion],
     *,
@@ -47,37 +47,52 @@ def narrowed(
 
     Preferred rules are dropped where they would leave no node or no company. A replica that has data goes to its data.
 
-    ``exact`` marks can miss a domain whose nodes are as good as the marked ones. If it is no company alone, follow-up decisions
-    ask all nodes again, and the offers keep the rules. Exposed nodes have had their lot, and get none of these offers.
+    ``exact`` marks can miss a domain whose nodes are as good as the marked ones. If that domain has too few nodes to be asked
+    alone, follow-up decisions ask all nodes again, and the offers keep the rules. Exposed nodes have had their lot, and get none
+    of these offers.
     """
-    able = eligible(view, found.envelope)
-    asked = able - {PeerId(one.peer) for one in exclusions} - out_of_reach(view, found.object_id, exclusions)
-    if not found.envelope.apart or not asked or has_data(found, group[0]):
+    eligible_peers = eligible_nodes(view, workload.envelope)
+    asked = (
+        eligible_peers - {PeerId(exclusion.peer) for exclusion in exclusions} - out_of_reach(view, workload.object_id, exclusions)
+    )
+    if not workload.envelope.apart or not asked or has_data(workload, group[0]):
         return AskedNodes(asked, exclusions)
     rows = view.nodes()
-    whole = Tally.of(found.envelope.apart, rows, able, _held(found, group, holders, able), strangers_of(view, found.object_id))
+    full_tally = Tally.of(
+        workload.envelope.apart,
+        rows,
+        eligible_peers,
+        _replicas_by_node(workload, group, holders, eligible_peers),
+        strangers_of(view, workload.object_id),
+    )
     obstacle = NO_DOMAIN_LEFT
-    for tally in [whole.strict] if group[0].relaxed else [whole, whole.strict]:
-        if asked <= tally.barred({}, {}):
+    for tally in [full_tally.strict] if group[0].relaxed else [full_tally, full_tally.strict]:
+        if asked <= tally.barred_nodes({}, {}):
             obstacle = NO_DOMAIN_LEFT
-        elif tally.left_out and not keeps_company(view, found, asked - tally.left_out, certain, most=most):
+        elif tally.left_out and not keeps_company(view, workload, asked - tally.left_out, certain, most=most):
             if exact and group[0].progress.taken and asked - tally.left_out - tally.exposed:
                 return AskedNodes(asked, exclusions, replace(tally, spared=tally.exposed))
             obstacle = FEW_LEFT
         else:
-            listed = [*exclusions, *tally.exclusions(asked)][:CANDIDATES_MAX]  # the offers keep the rules for any further domain
-            return AskedNodes(asked - excluded_nodes(rows, able, listed), listed, tally)
+            all_exclusions = [*exclusions, *tally.exclusions(asked)][
+                :CANDIDATES_MAX
+            ]  # the offers keep the rules for any further domain
+            return AskedNodes(asked - excluded_nodes(rows, eligible_peers, all_exclusions), all_exclusions, tally)
     return AskedNodes(asked, exclusions, obstacle=obstacle)
 
 
-def has_data(found: Anchored, entry: BacklogEntry) -> bool:
+def has_data(workload: AnchoredWorkload, entry: BacklogEntry) -> bool:
     """True if the workload has rules or is a group, and the replica has data. Those come first, in their own rounds."""
-    return bool((found.envelope.apart or is_group(found.envelope)) and found.envelope.steering.place(entry.wanted.replica))
+    return bool(
+        (workload.envelope.apart or is_group(workload.envelope)) and workload.envelope.steering.place(entry.wanted.replica)
+    )
 
 
-def _held(found: Anchored, group: Sequence[BacklogEntry], holders: Mapping[int, PeerId], able: set[PeerId]) -> Counter[PeerId]:
+def _replicas_by_node(
+    workload: AnchoredWorkload, group: Sequence[BacklogEntry], holders: Mapping[int, PeerId], eligible_peers: set[PeerId]
+) -> Counter[PeerId]:
     """Counts the workload's other replicas by node. One that waits to return to its data counts where the data is."""
-    others = {*range(found.envelope.replicas), *holders} - {entry.wanted.replica for entry in group}
-    places = [place for replica in others - holders.keys() if (place := found.envelope.steering.place(replica))]
-    awaited = [peer for place in places for peer in able if is_at(place, peer)]
-    return Counter([*(holders[replica] for replica in others & holders.keys()), *awaited])
+    others = {*range(workload.envelope.replicas), *holders} - {entry.wanted.replica for entry in group}
+    places = [place for replica in others - holders.keys() if (place := workload.envelope.steering.place(replica))]
+    data_nodes = [peer for place in places for peer in eligible_peers if is_at(place, peer)]
+    return Counter([*(holders[replica] for replica in others & holders.keys()), *data_nodes])

@@ -18,7 +18,7 @@ ROUNDS_NOTED_MAX = 1024
 
 
 @dataclass(slots=True, kw_only=True)
-class Noted:
+class RoundSummary:
     """Describes one round; it changes until it has an ``outcome``."""
 
     round: RoundId
@@ -29,7 +29,7 @@ class Noted:
     opened_s: int
     """When the round was opened (Unix time)."""
     candidates: int
-    """Says how many nodes were asked."""
+    """How many nodes were asked."""
     left_out: Sequence[tuple[PeerId, str]]
     """The nodes that were not asked, each with the reason."""
     steps_ms: dict[str, int] = field(default_factory=dict)
@@ -39,13 +39,13 @@ class Noted:
     message: str = ""
 
 
-class Notes:
+class RoundHistory:
     def __init__(self) -> None:
-        self._rounds: deque[Noted] = deque(maxlen=ROUNDS_NOTED_MAX)
+        self._rounds: deque[RoundSummary] = deque(maxlen=ROUNDS_NOTED_MAX)
 
-    def keep(self, noted: Noted) -> None:
-        self._rounds.append(noted)
+    def keep(self, summary: RoundSummary) -> None:
+        self._rounds.append(summary)
 
-    def of(self, object_id: ObjectId) -> list[Noted]:
+    def rounds_of(self, object_id: ObjectId) -> list[RoundSummary]:
         """Returns the rounds of one workload, the oldest first."""
-        return [noted for noted in self._rounds if noted.object_id == object_id]
+        return [summary for summary in self._rounds if summary.object_id == object_id]

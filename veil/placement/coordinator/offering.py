@@ -25,8 +25,10 @@ from veil.wire.signed import Signed
 from veil.wire.site_rules import read_refusal
 
 KEYS_ASKED_MAX = 4
-"""How often the keys of an offer are asked for where nobody has checked the decision: members give them out once they, too, see
-that all who could have checked it are gone, and they may see it later than the coordinator."""
+"""How often the keys of an offer are requested if no member has checked the decision.
+
+Members give them once they see that all possible checkers are gone, which may be later than the coordinator does.
+"""
 
 NOT_ACCEPTED = "the chosen nodes did not accept it"
 
@@ -49,9 +51,9 @@ class Offering:
         self.offered: set[PeerId] = set()
         """The nodes that have had an offer."""
         self.refusal = RoundFailure(reasons.CAPACITY_SHORT, NOT_ACCEPTED)
-        """Says why the last offer was not taken whole."""
+        """Why the last offer was not accepted in full."""
         self.refusals: dict[PeerId, Signed] = {}
-        """What nodes said that did not take all that they were offered."""
+        """The signed answers of the nodes that did not accept all that they were offered."""
         self.accepted: list[Accepted] = []
         """The acceptances that the round has not passed on yet."""
         self._committee = committee
@@ -62,7 +64,7 @@ class Offering:
         self._deadlines_s: dict[PeerId, float] = {}
         """When each offer that is out ends."""
         self._keys_asked_s = 0.0
-        """Says when members were last asked for the keys of offers."""
+        """When members were last asked for the keys of offers."""
 
     def make_offers(self) -> Effects:
         effects: Effects = []
@@ -87,16 +89,16 @@ class Offering:
 
     def on_accept(self, signer: PeerId, accept: Accept, signed: Signed) -> Effects:
         """Takes a node's reservations for its open offer; a late answer to an earlier offer just expires."""
-        sound = set(accept.replicas) <= set(accept.offered) and len(accept.salts) == len(accept.replicas)
-        if not sound or not self._is_open(signer, accept.offered):
+        is_valid = set(accept.replicas) <= set(accept.offered) and len(accept.salts) == len(accept.replicas)
+        if not is_valid or not self._is_open(signer, accept.offered):
             return []
         for replica, salt in zip(accept.replicas, accept.salts, strict=True):
             if replica not in self._withdrawn:
-                self.accepted.append(Accepted(self._leaf(signer, replica, salt), accept.expires_s, self._proofs[signer]))
+                self.accepted.append(Accepted(self._make_leaf(signer, replica, salt), accept.expires_s, self._proofs[signer]))
         if accept.replicas != accept.offered:
             self.refusal = RoundFailure(reasons.CAPACITY_SHORT, NOT_ACCEPTED)
             self.refusals[signer] = signed
-        return self._go_on(signer, accept.replicas)
+        return self._close_offer(signer, accept.replicas)
 
     def on_decline(self, signer: PeerId, decline: Decline, signed: Signed) -> Effects:
         if not self._is_open(signer, decline.replicas):
@@ -104,7 +106,7 @@ class Offering:
         by_rule = read_refusal(decline.reason)
         self.refusal = RoundFailure(by_rule.rule.value if by_rule else decline.reason, NOT_ACCEPTED)
         self.refusals[signer] = signed
-        return self._go_on(signer, ())
+        return self._close_offer(signer, ())
 
     def tick(self) -> Effects:
         """Asks again for the keys of unchecked decisions, and ends the offers whose time is over."""
@@ -114,15 +116,15 @@ class Offering:
             effects += [effect for peer in unchecked for effect in self._ask_for_keys(peer)]
         for peer in [peer for peer, deadline_s in self._deadlines_s.items() if self.local.now() >= deadline_s]:
             self.refusal = RoundFailure(reasons.KEY_UNAVAILABLE, "a chosen node did not answer in time")
-            effects += self._go_on(peer, ())
+            effects += self._close_offer(peer, ())
         return effects
 
     def _is_open(self, signer: PeerId, offered: Sequence[int]) -> bool:
-        """True if ``signer`` answers the offer that is with it."""
-        return bool(offered) and self.offers.offered(signer) == tuple(offered)
+        """True if ``offered`` is the offer that ``signer`` has not answered yet."""
+        return bool(offered) and self.offers.open_offer(signer) == tuple(offered)
 
-    def _go_on(self, peer: PeerId, accepted: Sequence[int]) -> Effects:
-        self.offers.answered(peer, accepted)
+    def _close_offer(self, peer: PeerId, accepted: Sequence[int]) -> Effects:
+        self.offers.note_answer(peer, accepted)
         self._deadlines_s.pop(peer, None)
         return self.make_offers()
 
@@ -133,7 +135,7 @@ class Offering:
         request = proof.key_request(peer, "resources")
         return [self.local.send(PeerId(self._committee[member - 1]), request) for member in proof.members]
 
-    def _leaf(self, peer: PeerId, replica: int, salt: bytes) -> Leaf:
+    def _make_leaf(self, peer: PeerId, replica: int, salt: bytes) -> Leaf:
         return Leaf(
             salt=salt,
             object_id=self._open.object_id,

@@ -28,7 +28,7 @@ class Offers:
     def __init__(
         self, order: Sequence[PeerId], replicas: Sequence[int], manner: Manner, skipped: Collection[PeerId] = ()
     ) -> None:
-        self._shown = frozenset(order)
+        self._marked = frozenset(order)
         self._order = [peer for peer in order if peer not in skipped][: shown_max(len(replicas))]
         self._manner = manner
         self._waiting = sorted(replicas)
@@ -38,39 +38,39 @@ class Offers:
         self.share = len(replicas)
 
     @property
-    def left(self) -> list[int]:
-        """Returns replicas that nobody has accepted, offered or not."""
+    def unplaced(self) -> list[int]:
+        """Returns the replicas that no node has accepted, offered or not."""
         return sorted([*self._waiting, *(replica for offered in self._open.values() for replica in offered)])
 
     @property
-    def over(self) -> bool:
+    def is_over(self) -> bool:
         """True if no offer is under way and nothing more can be offered."""
-        return not self._open and not (self._waiting and self._free())
+        return not self._open and not (self._waiting and self._askable_nodes())
 
     @property
     def answers(self) -> OfferAnswers:
         """Returns how the nodes have answered so far."""
         taken = {peer: count for peer, count in self._taken.items() if count}
-        return OfferAnswers(shown=self._shown, taken=taken, refused=frozenset(self.refused))
+        return OfferAnswers(shown=self._marked, taken=taken, refused=frozenset(self.refused))
 
-    def offered(self, peer: PeerId) -> tuple[int, ...]:
-        """Returns what is with ``peer`` and unanswered."""
+    def open_offer(self, peer: PeerId) -> tuple[int, ...]:
+        """Returns the replicas of the offer that ``peer`` has not answered yet."""
         return self._open.get(peer, ())
 
     def next(self) -> list[tuple[PeerId, tuple[int, ...]]]:
         """Returns the offers to make now; they count as made."""
-        free = self._free()
+        free = self._askable_nodes()
         if not self._waiting or not free or (self._open and not self._manner.spread):
             return []
         if self._manner.spread:
-            made = self._dealt(free)
+            offers = self._deal(free)
         else:
             room = self._room(free[0])
-            made, self._waiting = {free[0]: self._waiting[:room]}, self._waiting[room:]
-        self._open |= {peer: tuple(replicas) for peer, replicas in made.items()}
-        return [(peer, self._open[peer]) for peer in made]
+            offers, self._waiting = {free[0]: self._waiting[:room]}, self._waiting[room:]
+        self._open |= {peer: tuple(replicas) for peer, replicas in offers.items()}
+        return [(peer, self._open[peer]) for peer in offers]
 
-    def answered(self, peer: PeerId, accepted: Sequence[int]) -> None:
+    def note_answer(self, peer: PeerId, accepted: Sequence[int]) -> None:
         """Notes that ``peer`` accepts these of the replicas that it was offered, perhaps none, and refuses the others."""
         offered = self._open.pop(peer)
         self._taken[peer] = self._taken.get(peer, 0) + len(accepted)
@@ -80,9 +80,9 @@ class Offers:
 
     def withdraw(self, replica: int) -> None:
         """Stops offering a replica; an acceptance of it that still comes is not used."""
-        self._waiting = [one for one in self._waiting if one != replica]
+        self._waiting = [other for other in self._waiting if other != replica]
 
-    def _free(self) -> list[PeerId]:
+    def _askable_nodes(self) -> list[PeerId]:
         """Returns nodes that can be asked, those with the fewest of this round's replicas first when they are to be spread."""
         free = [peer for peer in self._order if peer not in self.refused and peer not in self._open and self._room(peer)]
         if not self._manner.again:
@@ -93,14 +93,14 @@ class Offers:
         """Returns how many more replicas ``peer`` may be offered."""
         return max(0, self.share - self._taken.get(peer, 0))
 
-    def _dealt(self, free: list[PeerId]) -> dict[PeerId, list[int]]:
-        dealt: dict[PeerId, list[int]] = {}
+    def _deal(self, free: list[PeerId]) -> dict[PeerId, list[int]]:
+        offers: dict[PeerId, list[int]] = {}
         laps = self.share if self._manner.again else 1
         turns = [peer for lap in range(laps) for peer in free if lap < self._room(peer)]
         for peer, replica in zip(turns, self._waiting, strict=False):
-            dealt.setdefault(peer, []).append(replica)
+            offers.setdefault(peer, []).append(replica)
         self._waiting = self._waiting[len(turns) :]
-        return dealt
+        return offers
 
 
 class OffersApart(Offers):
@@ -119,18 +119,18 @@ class OffersApart(Offers):
         self._nodes_max = shown_max(len(replicas))
         self._tally = tally
 
-    def _free(self) -> list[PeerId]:
-        return self._allowed(super()._free(), self._open)
+    def _askable_nodes(self) -> list[PeerId]:
+        return self._allowed_nodes(super()._askable_nodes(), self._open)
 
-    def _dealt(self, free: list[PeerId]) -> dict[PeerId, list[int]]:
-        dealt: dict[PeerId, list[int]] = {}
-        while self._waiting and (allowed := self._allowed(free, offered := {**self._open, **dealt})):
-            peer = self._tally.emptiest(allowed, Counter(self._taken) + _counted(offered))
-            dealt.setdefault(peer, []).append(self._waiting.pop(0))
-        return dealt
+    def _deal(self, free: list[PeerId]) -> dict[PeerId, list[int]]:
+        offers: dict[PeerId, list[int]] = {}
+        while self._waiting and (allowed := self._allowed_nodes(free, offered := {**self._open, **offers})):
+            peer = self._tally.emptiest(allowed, Counter(self._taken) + _count_by_node(offered))
+            offers.setdefault(peer, []).append(self._waiting.pop(0))
+        return offers
 
-    def _allowed(self, free: Sequence[PeerId], offered: Mapping[PeerId, Sequence[int]]) -> list[PeerId]:
-        barred, asked = self._tally.barred(self._taken, _counted(offered)), {*self._taken, *offered}
+    def _allowed_nodes(self, free: Sequence[PeerId], offered: Mapping[PeerId, Sequence[int]]) -> list[PeerId]:
+        barred, asked = self._tally.barred_nodes(self._taken, _count_by_node(offered)), {*self._taken, *offered}
         may_ask_more = len(asked) < self._nodes_max
         roomy = [peer for peer in free if len(offered.get(peer, ())) < self._room(peer)]
         return [peer for peer in roomy if peer not in barred and (self._manner.again if peer in asked else may_ask_more)]
@@ -145,21 +145,21 @@ class OffersToData(Offers):
         super().__init__(order, replicas, manner, skipped)
         self._data = data
 
-    def _free(self) -> list[PeerId]:
-        return [peer for peer in super()._free() if self._awaited_by(peer)]
+    def _askable_nodes(self) -> list[PeerId]:
+        return [peer for peer in super()._askable_nodes() if self._with_data_on(peer)]
 
-    def _dealt(self, free: list[PeerId]) -> dict[PeerId, list[int]]:
-        dealt: dict[PeerId, list[int]] = {}
+    def _deal(self, free: list[PeerId]) -> dict[PeerId, list[int]]:
+        offers: dict[PeerId, list[int]] = {}
         for peer in free:
-            if awaited := self._awaited_by(peer)[: self._room(peer)]:  # a short place may name two nodes
-                dealt[peer], self._waiting = awaited, [one for one in self._waiting if one not in awaited]
-        return dealt
+            if replicas := self._with_data_on(peer)[: self._room(peer)]:  # a short place may name two nodes
+                offers[peer], self._waiting = replicas, [other for other in self._waiting if other not in replicas]
+        return offers
 
-    def _awaited_by(self, peer: PeerId) -> list[int]:
+    def _with_data_on(self, peer: PeerId) -> list[int]:
         return [replica for replica in self._waiting if is_at(self._data.place(replica), peer)]
 
 
-def _counted(offered: Mapping[PeerId, Sequence[int]]) -> Counter[PeerId]:
+def _count_by_node(offered: Mapping[PeerId, Sequence[int]]) -> Counter[PeerId]:
     return Counter({peer: len(replicas) for peer, replicas in offered.items()})
 
 
@@ -179,13 +179,13 @@ class Handout:
     exact: bool = False
     """True if the round's circuit leaves nodes unmarked that tie with marked ones."""
 
-    def offers(self, shown: Sequence[PeerId], replicas: Sequence[int]) -> Offers:
+    def offers(self, marked: Sequence[PeerId], replicas: Sequence[int]) -> Offers:
         """Returns the offers to the nodes that showed a mark, given in the coordinator's secret order."""
-        offers = self._offers(shown, replicas)
+        offers = self._offers(marked, replicas)
         offers.share = share_of(len(replicas), self.marks)
         return offers
 
-    def _offers(self, shown: Sequence[PeerId], replicas: Sequence[int]) -> Offers:
+    def _offers(self, marked: Sequence[PeerId], replicas: Sequence[int]) -> Offers:
         """Gives each node one replica where they are spread, and leaves the rest to the next decision.
 
         It gives more if all nodes that fit are marked. They are if a ``top`` marks a node that stepped back, because that node is
@@ -194,17 +194,19 @@ class Handout:
         """
         taken, refused = self.progress.taken, self.progress.refused
         if not self.manner.spread:
-            return Offers(shown, replicas, self.manner, refused)
-        order = sorted(shown, key=lambda peer: taken.get(peer, 0))
+            return Offers(marked, replicas, self.manner, refused)
+        order = sorted(marked, key=lambda peer: taken.get(peer, 0))
         if not self.manner.again:
-            return self.down(order, replicas, self.manner, refused.union(taken))
-        if self.exact and self.marks <= len(shown) and not self.marks_all and self.data is None:
+            return self.offers_in_order(order, replicas, self.manner, refused.union(taken))
+        if self.exact and self.marks <= len(marked) and not self.marks_all and self.data is None:
             had_turn = taken if self.marks > 1 and not self.progress.saw_all else ()
-            return self.down(order, replicas, APART, refused.union(had_turn, self.tally.ahead))
-        all_marked = self.marks_all or (self.marks > 1 and any(peer in taken for peer in shown))
-        return self.down(order, replicas, self.manner if all_marked else APART, refused)
+            return self.offers_in_order(order, replicas, APART, refused.union(had_turn, self.tally.ahead))
+        all_marked = self.marks_all or (self.marks > 1 and any(peer in taken for peer in marked))
+        return self.offers_in_order(order, replicas, self.manner if all_marked else APART, refused)
 
-    def down(self, order: Sequence[PeerId], replicas: Sequence[int], manner: Manner, skipped: Collection[PeerId] = ()) -> Offers:
+    def offers_in_order(
+        self, order: Sequence[PeerId], replicas: Sequence[int], manner: Manner, skipped: Collection[PeerId] = ()
+    ) -> Offers:
         """Returns the offers down ``order`` that keep the workload's rules."""
         if self.data is not None and manner.spread:
             return OffersToData(order, replicas, manner, skipped, self.data)

@@ -11,7 +11,7 @@ from veil.fhe.circuits.spec import EXACT_MIN
 from veil.placement import reasons
 from veil.placement.coordinator.attempts import handout_for
 from veil.placement.coordinator.backlog import BacklogEntry
-from veil.placement.coordinator.narrowing import AskedNodes, has_data, narrowed
+from veil.placement.coordinator.narrowing import AskedNodes, choose_nodes, has_data
 from veil.placement.coordinator.offers import Handout
 from veil.placement.coordinator.waiting.search import Slice, next_slice
 from veil.placement.local import Local
@@ -19,10 +19,10 @@ from veil.placement.refusals import lacks_room
 from veil.placement.rules import draws
 from veil.placement.rules.apart import NO_RULES, Tally
 from veil.placement.rules.company import has_company, keeps_company
-from veil.placement.rules.eligibility import Anchored, candidates_of, choose_circuit, eligible
+from veil.placement.rules.eligibility import AnchoredWorkload, candidates_of, choose_circuit, eligible_nodes
 from veil.placement.rules.policies import manner_of
 from veil.placement.rules.ranking import shard_of
-from veil.placement.rules.reach import RoundReach, beyond
+from veil.placement.rules.reach import RoundReach, nodes_beyond
 from veil.placement.settings import ROUNDS_HELD_MAX
 from veil.placement.site_refusals import SiteRefusals
 from veil.types import PeerId, RoundId
@@ -49,7 +49,7 @@ class RoundPlan:
     """Holds what a round will be about once it has its turn. ``holders`` has the nodes of the workload's other replicas."""
 
     group: list[BacklogEntry]
-    found: Anchored
+    workload: AnchoredWorkload
     epoch: KeyEpoch
     holders: Mapping[int, PeerId]
     nodes: AskedNodes
@@ -58,37 +58,41 @@ class RoundPlan:
 
 
 class RoundOpenings:
-    """Makes the openings of one coordinator, and gives no name twice."""
+    """Makes the openings of one coordinator, each with a round ID of its own."""
 
     def __init__(self, local: Local, sites: SiteRefusals) -> None:
         self.local = local
         self._sites = sites
-        self._named: OrderedDict[RoundId, None] = OrderedDict()
+        self._used_ids: OrderedDict[RoundId, None] = OrderedDict()
 
     def plan(
-        self, group: list[BacklogEntry], epoch: KeyEpoch, found: Anchored, holders: Mapping[int, PeerId]
+        self, group: list[BacklogEntry], epoch: KeyEpoch, workload: AnchoredWorkload, holders: Mapping[int, PeerId]
     ) -> RoundPlan | RoundObstacle:
-        """Returns the next round about ``group``, which are replicas of ``found``."""
+        """Returns the next round about ``group``, which are replicas of ``workload``."""
         view, profile = self.local.view, self.local.view.policy().profile
-        if not (able := eligible(view, found.envelope)):
-            lacking = "has its datasets and matches" if found.envelope.datasets else "matches"
-            nobody = reasons.NO_CANDIDATES, f"no Active node {lacking} what its placement asks for"
-            return RoundObstacle(*self._sites.told(found, group[0].wanted.replica) or nobody)
+        if not (eligible_peers := eligible_nodes(view, workload.envelope)):
+            requirement = "has its datasets and matches" if workload.envelope.datasets else "matches"
+            no_candidates = reasons.NO_CANDIDATES, f"no Active node {requirement} what its placement asks for"
+            return RoundObstacle(*self._sites.explain(workload, group[0].wanted.replica) or no_candidates)
         reach = group[0].reach or RoundReach.ALL
-        if reach is RoundReach.ALL and not has_company(view, found.object_id, found.envelope):
+        if reach is RoundReach.ALL and not has_company(view, workload.object_id, workload.envelope):
             return TOO_FEW_SELECTED
-        unreached = able & beyond(view, found.object_id, reach)
-        if found.envelope.steering.every_node and all(map(self.local.is_gone, able.difference(holders.values(), unreached))):
+        unreached = eligible_peers & nodes_beyond(view, workload.object_id, reach)
+        if workload.envelope.steering.every_node and all(
+            map(self.local.is_gone, eligible_peers.difference(holders.values(), unreached))
+        ):
             return NO_NODE_LACKS
-        absent, most = self._exclusions(group[0], able - unreached), draws.places_max(epoch, profile)
+        absent, places_max = self._exclusions(group[0], eligible_peers - unreached), draws.places_max(epoch, profile)
         if unreached:
             absent = [Exclusion(peer=min(unreached), reason=reach.value), *absent][:CANDIDATES_MAX]
-        exact = len(able) >= EXACT_MIN and any(circuit.exact for circuit in epoch.circuits)
-        nodes = narrowed(view, found, group, absent, holders=holders, certain=self._certain(absent), most=most, exact=exact)
+        exact = len(eligible_peers) >= EXACT_MIN and any(circuit.exact for circuit in epoch.circuits)
+        nodes = choose_nodes(
+            view, workload, group, absent, holders=holders, certain=self._certainly_excluded(absent), most=places_max, exact=exact
+        )
         if nodes.obstacle is not None:
             return RoundObstacle(*nodes.obstacle)
-        handout = handout_for(epoch, profile, manner_of(found.envelope), group, len(nodes.asked))
-        handout = replace(handout, tally=nodes.tally, data=found.envelope.steering if has_data(found, group[0]) else None)
+        handout = handout_for(epoch, profile, manner_of(workload.envelope), group, len(nodes.asked))
+        handout = replace(handout, tally=nodes.tally, data=workload.envelope.steering if has_data(workload, group[0]) else None)
         circuit = choose_circuit(epoch, profile, candidates=len(nodes.asked), replicas=len(group), marks=handout.marks)
         if circuit is None:
             return RoundObstacle(reasons.EPOCH_MISSING, "the key epoch has no circuit of the cluster's profile")
@@ -98,27 +102,31 @@ class RoundOpenings:
         if circuit.shape == "choose" and handout.manner.spread and not epoch.seals_marks:
             group = group[:1]
         handout = replace(handout, exact=circuit.exact)
-        return RoundPlan(group=group, found=found, epoch=epoch, holders=holders, nodes=nodes, handout=handout, circuit=circuit)
+        return RoundPlan(
+            group=group, workload=workload, epoch=epoch, holders=holders, nodes=nodes, handout=handout, circuit=circuit
+        )
 
-    def _exclusions(self, entry: BacklogEntry, able: set[PeerId]) -> list[Exclusion]:
+    def _exclusions(self, entry: BacklogEntry, eligible_peers: set[PeerId]) -> list[Exclusion]:
         """Returns whom the next round leaves out, and why."""
-        gone = {peer for peer in able - entry.insisted if self.local.is_gone(peer)}
-        out = {peer: Exclusion(peer=peer, reason=reasons.GONE) for peer in gone}
-        out |= {peer: why for peer, why in entry.left_out.items() if peer in able}
-        return [out[peer] for peer in sorted(out)][:CANDIDATES_MAX]
+        gone = {peer for peer in eligible_peers - entry.insisted if self.local.is_gone(peer)}
+        exclusions = {peer: Exclusion(peer=peer, reason=reasons.GONE) for peer in gone}
+        exclusions |= {peer: exclusion for peer, exclusion in entry.left_out.items() if peer in eligible_peers}
+        return [exclusions[peer] for peer in sorted(exclusions)][:CANDIDATES_MAX]
 
     def make(self, plan: RoundPlan, demand: DemandEnvelope) -> tuple[Open, Slice]:
         """Returns the opening, and where its candidates stand in the search for room."""
-        view, found, term = self.local.view, plan.found, self.local.ranking.term()
+        view, workload, term = self.local.view, plan.workload, self.local.ranking.term()
         replicas, places = tuple(entry.wanted.replica for entry in plan.group), plan.circuit.candidates
-        among = draws.CandidateDraws(view=view, found=found, term=term, able=plan.nodes.asked, places=places, replicas=replicas)
+        candidate_draws = draws.CandidateDraws(
+            view=view, workload=workload, term=term, able=plan.nodes.asked, places=places, replicas=replicas
+        )
         furthest = max((entry.search for entry in plan.group), key=lambda search: search.draw)
-        sliced = next_slice(among, furthest, plan.holders.values())
+        search_slice = next_slice(candidate_draws, furthest, plan.holders.values())
         fields: dict[str, Any] = {
-            "shard": shard_of(found.object_id),
+            "shard": shard_of(workload.object_id),
             "term": term,
-            "object_id": found.object_id,
-            "generation": found.generation,
+            "object_id": workload.object_id,
+            "generation": workload.generation,
             "replicas": replicas,
             "epoch": plan.epoch.epoch,
             "circuit": plan.circuit.name,
@@ -129,25 +137,33 @@ class RoundOpenings:
         }
         if not draws.are_due(view):
             round = RoundId(self.local.random.bytes(16))
-            return Open(**fields, round=round, candidates=candidates_of(found.seed, round, among.able, plan.circuit)), sliced
-        drawn = DrawnOpen(**fields, round=bytes(16), candidates=among.candidates(sliced.draw), draw=sliced.draw)
-        return self._name(drawn), sliced
+            return Open(
+                **fields, round=round, candidates=candidates_of(workload.seed, round, candidate_draws.able, plan.circuit)
+            ), search_slice
+        drawn = DrawnOpen(
+            **fields, round=bytes(16), candidates=candidate_draws.candidates(search_slice.draw), draw=search_slice.draw
+        )
+        return self._with_round_id(drawn), search_slice
 
-    def _name(self, opened: DrawnOpen) -> DrawnOpen:
-        while (name := round_name(opened, self.local.peer)) in self._named:
+    def _with_round_id(self, opened: DrawnOpen) -> DrawnOpen:
+        while (name := round_name(opened, self.local.peer)) in self._used_ids:
             opened = structs.replace(opened, expires_s=opened.expires_s + 1)  # the same one in the same second is another round
-        self._named[name] = None
-        while len(self._named) > ROUNDS_HELD_MAX:
-            self._named.popitem(last=False)
+        self._used_ids[name] = None
+        while len(self._used_ids) > ROUNDS_HELD_MAX:
+            self._used_ids.popitem(last=False)
         return structs.replace(opened, round=name)
 
     def keeps_company(self, plan: RoundPlan, opened: Open) -> bool:
         """True if members will hold that enough nodes of other organisations are asked together, as far as this node can tell."""
-        view, asked, certain = self.local.view, map(PeerId, opened.candidates), self._certain(plan.nodes.exclusions)
-        most = draws.places_max(plan.epoch, view.policy().profile)
-        return not isinstance(opened, DrawnOpen) or keeps_company(view, plan.found, asked, certain, most=most)
+        view, asked, certain = self.local.view, map(PeerId, opened.candidates), self._certainly_excluded(plan.nodes.exclusions)
+        places_max = draws.places_max(plan.epoch, view.policy().profile)
+        return not isinstance(opened, DrawnOpen) or keeps_company(view, plan.workload, asked, certain, most=places_max)
 
-    def _certain(self, exclusions: Sequence[Exclusion]) -> set[PeerId]:
-        """Returns the nodes that are left out by their own doing."""
-        known = (reasons.GONE, reasons.TELEMETRY_MISSING, reasons.BUDGET_EXHAUSTED)
-        return {PeerId(one.peer) for one in exclusions if one.reason in known or lacks_room(one, self.local.cluster)}
+    def _certainly_excluded(self, exclusions: Sequence[Exclusion]) -> set[PeerId]:
+        """Returns the excluded nodes whose reason no coordinator can have provoked."""
+        certain_reasons = (reasons.GONE, reasons.TELEMETRY_MISSING, reasons.BUDGET_EXHAUSTED)
+        return {
+            PeerId(exclusion.peer)
+            for exclusion in exclusions
+            if exclusion.reason in certain_reasons or lacks_room(exclusion, self.local.cluster)
+        }

@@ -1,10 +1,10 @@
 """Tracks the quorum of one round: which members to ask for partial decryptions, which to wait for, and what has come.
 
 One member more than the threshold is asked where that many are alive, so that a wrong partial shows. If one does not answer,
-evaluates differently or lies, the quorum is enlarged once, by one member; after that, what is there decides. A member never
-makes partials for a third quorum, so nobody is ever asked for one.
+evaluates differently or lies, the quorum is enlarged once, by one member; after that, what is there decides. A member never makes
+partials for a third quorum, so none is ever formed.
 
-A member that has too much to do says so at once. If too few are left, the round ends before anybody works for it. If one alone
+A member that has too much to do says so at once. If too few are left, the round ends before any member works for it. If one alone
 is behind, the others go on, and it is asked once more when the first of them has evaluated: by then it has done some, too.
 """
 
@@ -28,15 +28,15 @@ class MemberOrder:
         """Epoch and index of the members whose partials were shown to be wrong."""
         self._silent: frozenset[int] = frozenset()
 
-    def ended(self, epoch: int, *, silent: Iterable[int], liars: Iterable[int]) -> None:
+    def note_end(self, epoch: int, *, silent: Iterable[int], liars: Iterable[int]) -> None:
         self._silent = frozenset(silent)
         self.liars |= {(epoch, member) for member in liars}
 
     def in_order(self, parts: EpochParts, object_id: ObjectId) -> list[int]:
         """Returns the key holders that are not gone: this node, the prompt ones, the others.
 
-        Each workload has an order of its own, so that all of a large committee has to do, and the same one in each of its rounds:
-        members confirm only what they have seen of the round before.
+        Each workload has its own order, which spreads the work over a large committee. The order is the same in each of its
+        rounds, because members confirm only what they saw of the round before.
         """
         epoch = parts.key_epoch.epoch
         committee = [PeerId(peer) for peer in parts.key_epoch.committee]
@@ -74,7 +74,7 @@ class Quorum:
     members: Sequence[int]
     asked: tuple[int, ...] = ()
     enlarged: bool = False
-    _given: dict[int, MemberAnswer] = field(default_factory=dict)
+    _answers: dict[int, MemberAnswer] = field(default_factory=dict)
     _withheld: set[int] = field(default_factory=set)
     _busy: set[int] = field(default_factory=set)
     """Members that withheld because they were busy; in time they may answer."""
@@ -96,45 +96,46 @@ class Quorum:
         return not self.enlarged and len(self.members) > len(self.asked)
 
     def enlarge(self) -> bool:
-        """Enlarges the quorum by one member and asks all anew: once, and only while another member is alive."""
+        """Adds one member and forgets all answers. False if the quorum was enlarged before, or no other member is alive."""
         if not self.may_enlarge:
             return False
         others = [member for member in self.members if member not in self.asked]
         self.asked = tuple(sorted((*self.asked, others[0])))
         self.enlarged = True
-        self._given.clear()
+        self._answers.clear()
         self._withheld.clear()
         self._busy.clear()
         return True
 
-    def give(self, given: MemberAnswer) -> bool:
-        """Takes a member's answer; returns False for one that was not asked for."""
-        partial = given.partial
+    def add_answer(self, answer: MemberAnswer) -> bool:
+        """Records a member's answer; returns False for one that was not asked for."""
+        partial = answer.partial
         if partial.members != self.asked or partial.member not in self.asked:
             return False
-        self._given[partial.member] = given
+        self._answers[partial.member] = answer
         return True
 
     def withhold(self, member: int, *, busy: bool = False) -> bool:
         """Notes that a member withholds; returns False for one that was not asked. ``busy``: it has too much to do."""
         if member in self.asked:
             self._withheld.add(member)
-            self._busy |= {member} if busy else set()
+            if busy:
+                self._busy.add(member)
         return member in self.asked
 
     @property
-    def turned_away(self) -> bool:
+    def is_too_busy(self) -> bool:
         """True if so many have too much to do that the others cannot decrypt."""
         return len(self.asked) - len(self._busy) < self.threshold
 
     @property
-    def late(self) -> bool:
+    def awaits_busy_member(self) -> bool:
         """True if a member that was busy is waited for: it has one more evaluation before it."""
         return bool(self._asked_twice & self.missing)
 
     def ask_twice(self) -> set[int]:
-        """Returns the members that were busy and are waited for again, now that another has evaluated: each once."""
-        again = self._busy - self._asked_twice if self._given else set()
+        """Returns the busy members to ask again, now that another member has evaluated. Each is asked again only once."""
+        again = self._busy - self._asked_twice if self._answers else set()
         self._asked_twice |= again
         self._busy -= again
         self._withheld -= again
@@ -142,34 +143,34 @@ class Quorum:
 
     def discard(self, member: int) -> None:
         """Discards a member's answer, as if it had withheld."""
-        self._given.pop(member, None)
+        self._answers.pop(member, None)
         self._withheld.add(member)
 
     @property
     def missing(self) -> set[int]:
         """Returns the members that were asked and have not answered yet."""
-        return set(self.asked) - set(self._given) - self._withheld
+        return set(self.asked) - set(self._answers) - self._withheld
 
     @property
     def agreeing(self) -> dict[int, MemberAnswer]:
         """Returns the largest set of members whose evaluations are the same, bit for bit."""
-        sets: dict[bytes, dict[int, MemberAnswer]] = {}
-        for member in sorted(self._given):
-            given = self._given[member]
-            sets.setdefault(given.partial.evaluation, {})[member] = given
-        return max(sets.values(), key=len, default={})
+        by_evaluation: dict[bytes, dict[int, MemberAnswer]] = {}
+        for member in sorted(self._answers):
+            answer = self._answers[member]
+            by_evaluation.setdefault(answer.partial.evaluation, {})[member] = answer
+        return max(by_evaluation.values(), key=len, default={})
 
     @property
-    def enough(self) -> bool:
+    def can_decrypt(self) -> bool:
         """True if the members that agree can decrypt."""
         return len(self.agreeing) >= self.threshold
 
     @property
-    def whole(self) -> bool:
+    def is_unanimous(self) -> bool:
         """True if all members that were asked agree."""
         return len(self.agreeing) == len(self.asked)
 
     @property
     def differing(self) -> set[int]:
         """Returns members whose evaluation is not that of the largest set."""
-        return set(self._given) - set(self.agreeing)
+        return set(self._answers) - set(self.agreeing)

@@ -10,8 +10,8 @@ from veil.placement import reasons
 from veil.placement.coordinator.backlog import Backlog, BacklogEntry
 from veil.placement.coordinator.outcome import RoundFailure
 from veil.placement.local import Local
-from veil.placement.rules.eligibility import Anchored, eligible
-from veil.placement.rules.reach import RoundReach, beyond
+from veil.placement.rules.eligibility import AnchoredWorkload, eligible_nodes
+from veil.placement.rules.reach import RoundReach, nodes_beyond
 from veil.types import PeerId
 from veil.wire import compatibility
 
@@ -38,9 +38,9 @@ class Reaches:
         self.local = local
         self._backlog = backlog
 
-    def begin(self, group: Sequence[BacklogEntry], found: Anchored) -> None:
+    def begin(self, group: Sequence[BacklogEntry], workload: AnchoredWorkload) -> None:
         """Gives a reach to replicas whose attempt begins. Own nodes round in their favour, so one decision finds them full."""
-        is_own_first = self._wants_own_first(group, found) and self._narrows(found, RoundReach.ALL, RoundReach.OWN)
+        is_own_first = self._wants_own_first(group, workload) and self._narrows(workload, RoundReach.ALL, RoundReach.OWN)
         for entry in group:
             entry.reach = RoundReach.OWN if is_own_first else RoundReach.ALL
             entry.optimistic, entry.began_at_home = entry.optimistic or is_own_first, is_own_first
@@ -50,35 +50,37 @@ class Reaches:
         for entry in group:
             entry.reach, entry.optimistic = None, entry.optimistic and not entry.began_at_home
 
-    def go_on(self, group: Sequence[BacklogEntry], found: Anchored, failed: RoundFailure) -> bool:
+    def try_other_reach(self, group: Sequence[BacklogEntry], workload: AnchoredWorkload, failure: RoundFailure) -> bool:
         """Makes ``group`` due at once with another reach, and returns True, if that may end differently."""
         reach, limit = group[0].reach, group[0].limit
-        if reach is RoundReach.OWN and limit is None and failed.reason not in SAME_FOR_ALL_NODES:
-            self._backlog.reach_anew(group, RoundReach.ALL, None)
+        if reach is RoundReach.OWN and limit is None and failure.reason not in SAME_FOR_ALL_NODES:
+            self._backlog.change_reach(group, RoundReach.ALL, None)
             return True
-        if reach is None or failed.reason not in LIMITS:
+        if reach is None or failure.reason not in LIMITS:
             return False
-        narrower = next((other for other in _NARROWER[reach] if self._narrows(found, reach, other)), None)
-        if narrower is None or (group[0].began_at_home and self._within(found, narrower) == self._within(found, RoundReach.OWN)):
+        narrower = next((other for other in _NARROWER[reach] if self._narrows(workload, reach, other)), None)
+        if narrower is None or (
+            group[0].began_at_home and self._nodes_within(workload, narrower) == self._nodes_within(workload, RoundReach.OWN)
+        ):
             return False
-        self._backlog.reach_anew(group, narrower, limit or failed)
+        self._backlog.change_reach(group, narrower, limit or failure)
         return True
 
-    def _wants_own_first(self, group: Sequence[BacklogEntry], found: Anchored) -> bool:
-        """False for replicas whose rules or data choose the node, and for those that waited for room: any node will do."""
-        envelope, steering = found.envelope, found.envelope.steering
+    def _wants_own_first(self, group: Sequence[BacklogEntry], workload: AnchoredWorkload) -> bool:
+        """True if the owner's nodes are asked first. Not so if rules or data choose the node, or the replicas waited for room."""
+        envelope, steering = workload.envelope, workload.envelope.steering
         if not self.local.view.policy().own_nodes_first or envelope.policy != "BinPack" or group[0].optimistic:
             return False
         return not (envelope.apart or steering.every_node or all(steering.place(entry.wanted.replica) for entry in group))
 
-    def _narrows(self, found: Anchored, wider: RoundReach, narrower: RoundReach) -> bool:
+    def _narrows(self, workload: AnchoredWorkload, wider: RoundReach, narrower: RoundReach) -> bool:
         """True if ``narrower`` has some of the live nodes of ``wider``, and the committee knows such rounds."""
         local = self.local
         members = [PeerId(peer) for peer in local.epoch.key_epoch.committee] if local.epoch else []
         if not all(local.peer_has(peer, compatibility.SHARES) or local.is_gone(peer) for peer in members):
             return False
-        after = self._within(found, narrower)
-        return after != self._within(found, wider) and not all(map(local.is_gone, after))
+        remaining = self._nodes_within(workload, narrower)
+        return remaining != self._nodes_within(workload, wider) and not all(map(local.is_gone, remaining))
 
-    def _within(self, found: Anchored, reach: RoundReach) -> set[PeerId]:
-        return eligible(self.local.view, found.envelope) - beyond(self.local.view, found.object_id, reach)
+    def _nodes_within(self, workload: AnchoredWorkload, reach: RoundReach) -> set[PeerId]:
+        return eligible_nodes(self.local.view, workload.envelope) - nodes_beyond(self.local.view, workload.object_id, reach)

@@ -48,7 +48,7 @@ class Reading(Protocol):
     """Committee members whose partials were shown to be wrong."""
 
     @property
-    def somebody_fits(self) -> bool: ...
+    def some_node_fits(self) -> bool: ...
 
     @property
     def waits(self) -> bool:
@@ -60,11 +60,11 @@ class Reading(Protocol):
         """True if a larger quorum may find further nodes."""
         ...
 
-    def takes(self, answer: MemberAnswer) -> bool:
+    def accepts(self, answer: MemberAnswer) -> bool:
         """True if a member's answer has the form of this epoch."""
         ...
 
-    def open(self, quorum: tuple[int, ...], given: Answers) -> Effects:
+    def open(self, quorum: tuple[int, ...], answers: Answers) -> Effects:
         """Opens what the coordinator may open. Raises what :meth:`veil.fhe.ports.Combiner.open` raises."""
         ...
 
@@ -72,7 +72,7 @@ class Reading(Protocol):
 
     def tick(self) -> Effects: ...
 
-    def chosen(self) -> dict[PeerId, ChoiceProof]:
+    def chosen_nodes(self) -> dict[PeerId, ChoiceProof]:
         """Returns the chosen nodes in the order in which they get offers, each with its proof."""
         ...
 
@@ -96,21 +96,21 @@ class WholeReading:
     def __init__(self, parts: EpochParts, question: RoundQuestion) -> None:
         self._parts = parts
         self._question = question
-        self._given: Answers = {}
+        self._answers: Answers = {}
         self._chosen: dict[PeerId, ChoiceProof] = {}
         self.liars: set[int] = set()
 
     @property
-    def somebody_fits(self) -> bool:
+    def some_node_fits(self) -> bool:
         return bool(self._chosen)
 
-    def takes(self, answer: MemberAnswer) -> bool:
+    def accepts(self, answer: MemberAnswer) -> bool:
         return not answer.boxes and sha256(answer.result) == answer.partial.evaluation
 
-    def open(self, quorum: tuple[int, ...], given: Answers) -> Effects:
-        self._given = given
-        places, ciphertexts = read_result(self._question.open, self._any.result)
-        opened = self._parts.combiner.open(ciphertexts, quorum, partials_of(given))
+    def open(self, quorum: tuple[int, ...], answers: Answers) -> Effects:
+        self._answers = answers
+        places, ciphertexts = read_result(self._question.open, self._first_answer.result)
+        opened = self._parts.combiner.open(ciphertexts, quorum, partials_of(answers))
         self.liars = set(opened.liars)
         order = candidates_in_order(self._parts.key_epoch, self._question.open, places, opened.bits)
         self._chosen = {peer: self._proof(opened, place) for place, peer in enumerate(order)}
@@ -122,11 +122,11 @@ class WholeReading:
     def tick(self) -> Effects:
         return []
 
-    def chosen(self) -> dict[PeerId, ChoiceProof]:
+    def chosen_nodes(self) -> dict[PeerId, ChoiceProof]:
         return self._chosen
 
     def offers(self, handout: Handout, replicas: Sequence[int]) -> Offers:
-        return handout.down(list(self._chosen), replicas, handout.manner)
+        return handout.offers_in_order(list(self._chosen), replicas, handout.manner)
 
     def shortfall(self, offering: Offering) -> RoundFailure:
         refused = tuple(
@@ -140,22 +140,22 @@ class WholeReading:
             open=self._question.signed_open,
             inputs=self._question.signed_inputs,
             exclusions=self._question.signed_exclusions,
-            evaluation=self._any.partial.evaluation,
-            partials=tuple(one.signed for one in self._given.values()),
-            result=self._any.result,
+            evaluation=self._first_answer.partial.evaluation,
+            partials=tuple(answer.signed for answer in self._answers.values()),
+            result=self._first_answer.result,
         )
 
     @property
-    def _any(self) -> MemberAnswer:
-        return next(iter(self._given.values()))
+    def _first_answer(self) -> MemberAnswer:
+        return next(iter(self._answers.values()))
 
     def _proof(self, opened: Opened, place: int) -> DecisionProof:
-        honest = {member: one.signed for member, one in self._given.items() if member not in opened.liars}
+        honest = {member: answer.signed for member, answer in self._answers.items() if member not in opened.liars}
         signed_open, signed_inputs = self._question.signed_open, self._question.signed_inputs
         return DecisionProof(
-            signed_open, signed_inputs, tuple(honest), tuple(honest.values()), self._any.result, place, opened.checked
+            signed_open, signed_inputs, tuple(honest), tuple(honest.values()), self._first_answer.result, place, opened.checked
         )
 
 
-def partials_of(given: Answers) -> dict[int, bytes]:
-    return {member: one.partial.partial for member, one in given.items()}
+def partials_of(answers: Answers) -> dict[int, bytes]:
+    return {member: answer.partial.partial for member, answer in answers.items()}

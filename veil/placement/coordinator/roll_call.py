@@ -1,7 +1,7 @@
 """Asks all nodes what they hold, so that a node that begins to coordinate a shard need not listen for a lease.
 
 A coordinator knows of every holder once each node has said what it holds as of the last append that the coordinator has seen. An
-append that it has not seen yet makes its own one fail (:mod:`veil.placement.coordinator.appends`), and it calls the roll anew. A
+append that it has not seen yet makes its own one fail (:mod:`veil.placement.coordinator.appends`), and it calls the roll again. A
 node that was gone for a lease holds nothing that counts. A node that does not answer, or whose version cannot, is listened to for
 a lease.
 """
@@ -38,7 +38,7 @@ class RollCall:
         self._present.pop(shard, None)
         self._asked_s.pop(shard, None)
 
-    def look(self, *, cut_off: bool) -> None:
+    def update_gone(self, *, cut_off: bool) -> None:
         """Notes which nodes are gone. No node counts as gone to a node that is cut off itself."""
         now, before = self.local.now(), {} if cut_off else self._gone_since_s
         gone = filter(self.local.liveness.gone, self._roll())
@@ -54,26 +54,26 @@ class RollCall:
         questions: dict[PeerId, list[ShardEnd]] = {}
         for shard in due:
             self._asked_s[shard] = now
-            for peer in self._missing(shard):
+            for peer in self._missing_nodes(shard):
                 if peer not in self._gone_since_s:
                     questions.setdefault(peer, []).append(ShardEnd(shard=shard, sequence=ends[shard]))
         return [AskHoldings(peer, HoldingsQuestion(shards=tuple(shards))) for peer, shards in questions.items()]
 
-    def answered(self, peer: PeerId, shards: Iterable[Shard]) -> None:
+    def note_answer(self, peer: PeerId, shards: Iterable[Shard]) -> None:
         """Notes that ``peer`` has said all that it holds of these shards."""
         for shard in shards:
             self._present.setdefault(shard, set()).add(peer)
 
     def is_complete(self, shard: Shard) -> bool:
-        """True if no node can hold anything of the shard that it has not told. Each answer asks, so it counts first."""
+        """True if every node has answered for the shard, or is long gone. Each answer calls it, so it compares counts first."""
         counted = len(self._present.get(shard, ())) + len(self._gone_since_s)
-        return counted >= len(self._roll()) and not self._missing(shard)
+        return counted >= len(self._roll()) and not self._missing_nodes(shard)
 
-    def _missing(self, shard: Shard) -> list[PeerId]:
+    def _missing_nodes(self, shard: Shard) -> list[PeerId]:
         """Returns the nodes whose answer is missing.
 
         This node is among them: it may have renewed what it holds only with the coordinators before it.
         """
         present, now, lease_s = self._present.get(shard, set()), self.local.now(), self.local.settings.lease_s
-        everybody = dict.fromkeys((self.local.peer, *self._roll()))
-        return [peer for peer in everybody if peer not in present and now - self._gone_since_s.get(peer, now) < lease_s]
+        nodes = dict.fromkeys((self.local.peer, *self._roll()))
+        return [peer for peer in nodes if peer not in present and now - self._gone_since_s.get(peer, now) < lease_s]

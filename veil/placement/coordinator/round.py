@@ -14,7 +14,7 @@ from veil.errors import CiphertextInvalid, DecryptionDisputed, FheUnavailable, P
 from veil.monitoring import metrics, traces
 from veil.placement import reasons
 from veil.placement.coordinator.marks import MarkReading
-from veil.placement.coordinator.notes import Noted
+from veil.placement.coordinator.notes import RoundSummary
 from veil.placement.coordinator.offering import Offering
 from veil.placement.coordinator.offers import Handout
 from veil.placement.coordinator.outcome import Accepted, RoundFailure
@@ -60,12 +60,12 @@ class Phase(Enum):
 
 
 class Round:
-    """Runs one round, which is over once ``failed`` or ``over`` says so.
+    """Runs one round, which is over once ``failure`` or ``over`` says so.
 
-    Give it messages and ticks, and take :meth:`accepted` after each.
+    Give it messages and ticks, and take :meth:`take_accepted` after each.
 
-    ``base`` counts the appends of others that the coordinator had seen in the shard's log when it opened the round: what it held
-    to be unbound, it held so as of then. ``members`` are the committee's 1-based indices in the order in which they are asked.
+    ``base`` counts the appends of others that the coordinator had seen in the shard's log when it opened the round. A further
+    append voids the round. ``members`` are the committee's 1-based indices in the order in which they are asked.
     """
 
     def __init__(
@@ -85,10 +85,10 @@ class Round:
         self.open = opened
         self.base = base
         self.held = held
-        """True if its replicas run on nodes that want to be rid of them: then the round goes on although a node holds them."""
+        """True if its replicas run on nodes that want to be replaced. The round then goes on although they have holders."""
         self.slice = Slice()
         """Where its candidates stand in the search for room."""
-        self.noted = Noted(
+        self.summary = RoundSummary(
             round=RoundId(opened.round),
             object_id=ObjectId(opened.object_id),
             generation=Generation(opened.generation),
@@ -99,7 +99,7 @@ class Round:
             left_out=tuple((PeerId(exclusion.peer), exclusion.reason) for exclusion in exclusions),
         )
         self.phase = Phase.COMMITTING
-        self.failed: RoundFailure | None = None
+        self.failure: RoundFailure | None = None
         self.silent: set[int] = set()
         """Committee members that did not answer in time."""
         self.held_elsewhere: set[int] = set()
@@ -113,19 +113,20 @@ class Round:
         self._signed_inputs: Signed | None = None
         self._opened_s = 0.0
         self._deadline_s = 0.0
-        self._look_s = 0.0
-        """Says when members are asked to look for commitments, too; infinite once they were."""
+        self._search_commits_s = 0.0
+        """When members are asked to look for missing commitments; infinite once they were."""
         self._release_until_s = 0.0
-        """Says how long the members that were asked last may take: they evaluate nothing that they could not release by then."""
+        """The deadline of the members that were asked last. They evaluate nothing that they could not release by then."""
         self._signed_request: Signed | None = None
         self._inquire_s = float("inf")
-        """Says when the members that have answered are asked to try the others themselves."""
+        """When the members that have answered are asked to try the silent ones themselves."""
         self._inquiry_s = 0.0
-        """Says how much longer the round waits once they are: an evaluation that queued has left too little of its time."""
+        """How much longer the round waits once members try the silent ones, because a queued evaluation leaves too little time.
+        """
         self._statements: dict[Silent, dict[PeerId, Signed]] = {}
         self._commits: dict[PeerId, Signed] = {}
         self._quorum = Quorum(parts.key_epoch.threshold, members)
-        self._finding: RoundFailure | None = None
+        self._objection: RoundFailure | None = None
         self._reading: Reading | None = None
         self._offering: Offering | None = None
         self._evaluation = b""
@@ -164,25 +165,25 @@ class Round:
     def undecided(self) -> bool:
         """True while the committee still has work with the round. It has none while the round only waits out a silent member."""
         missing = [self._peer(member) for member in self._quorum.missing]
-        is_waiting_out = self._quorum.enough and bool(missing) and all(map(self.local.silent.was_last, missing))
+        is_waiting_out = self._quorum.can_decrypt and bool(missing) and all(map(self.local.silent.was_last, missing))
         return self.phase is Phase.COMMITTING or (self.phase is Phase.RELEASING and not is_waiting_out)
 
-    def accepted(self) -> list[Accepted]:
-        """Returns what was accepted since this was last asked."""
+    def take_accepted(self) -> list[Accepted]:
+        """Returns and forgets the leaves that were accepted since the last call."""
         if self._offering is None:
             return []
-        taken, self._offering.accepted = self._offering.accepted, []
-        return taken
+        leaves, self._offering.accepted = self._offering.accepted, []
+        return leaves
 
     def start(self) -> Effects:
         self._opened_s = self.local.now()
         log.info("round %s opened", self.name)
-        self._until(self.local.settings.commit_s)
-        self._look_s = self.local.now() + self.local.settings.commit_s / 2
+        self._set_deadline(self.local.settings.commit_s)
+        self._search_commits_s = self.local.now() + self.local.settings.commit_s / 2
         return [Send(PeerId(peer), self._signed_open) for peer in self.open.candidates]
 
     def withdraw(self, key: ReplicaKey) -> Effects:
-        """Takes out a replica that a node holds, or that is not wanted any more. The round ends when it has no replica left."""
+        """Takes out a replica that a node holds, or that is no longer wanted. The round ends when it has no replica left."""
         self._withdrawn.add(key.replica)
         if self._offering is not None:
             self._offering.withdraw(key.replica)
@@ -190,17 +191,17 @@ class Round:
 
     def end(self) -> Effects:
         """Ends the round. Members that work for it are told; others have time limits of their own."""
-        effects = self._let_go()
-        self._is_over(self.failed.outcome if self.failed else "Abandoned")
+        effects = self._dismiss_members()
+        self._finish(self.failure.outcome if self.failure else "Abandoned")
         return effects
 
-    # what is heard
+    # messages
 
     def on_commit(self, signer: PeerId, commit: Commit, signed: Signed) -> Effects:
         if self.phase is not Phase.COMMITTING or signer not in self.open.candidates or signer in self._commits:
             return []
         self._commits[signer] = signed
-        return self._close() if len(self._commits) == len(self.open.candidates) else []
+        return self._close_commits() if len(self._commits) == len(self.open.candidates) else []
 
     def on_release(self, signer: PeerId, signed: Signed, partial: Partial, result: bytes) -> Effects:
         return self._on_answer(signer, MemberAnswer(partial, signed, result=result))
@@ -212,15 +213,15 @@ class Round:
         """Takes a member's partials, if they have the epoch's form and are for exactly the quorum that was asked."""
         if self.phase is not Phase.RELEASING or self._index(signer) != answer.partial.member:
             return []
-        if not self._read.takes(answer) or not self._quorum.give(answer):
+        if not self._current_reading.accepts(answer) or not self._quorum.add_answer(answer):
             return []
-        self.local.silent.answered(signer)
+        self.local.silent.note_answer(signer)
         effects = self._ask_the_busy()
-        if self._quorum.enough:
-            check_s = self.local.settings.check_s * (2 if self._quorum.late else 1)
+        if self._quorum.can_decrypt:
+            check_s = self.local.settings.check_s * (2 if self._quorum.awaits_busy_member else 1)
             self._deadline_s = min(self._deadline_s, self.local.now() + check_s)
             self._inquire_s = min(self._inquire_s, self.local.now() + self.local.settings.commit_s / 2)
-        return effects + self._consider()
+        return effects + self._consider_answers()
 
     def on_withheld(self, signer: PeerId, withheld: Withheld, signed: Signed) -> Effects:
         busy = withheld.reason == reasons.COMMITTEE_BUSY
@@ -228,22 +229,22 @@ class Round:
             return []
         if busy:
             return self._on_busy()
-        found = self._finding or RoundFailure(withheld.reason)
-        known = {exclusion.peer for exclusion in found.without}
-        named = tuple(
+        previous = self._objection or RoundFailure(withheld.reason)
+        excluded = {exclusion.peer for exclusion in previous.without}
+        blamed = tuple(
             Exclusion(peer=peer, reason=withheld.reason, round=self.open.round, word=signed)
             for peer in dict.fromkeys(withheld.peers)
-            if withheld.reason in reasons.SPOILT and peer in self._commits and peer not in known
+            if withheld.reason in reasons.SPOILT and peer in self._commits and peer not in excluded
         )
         left_out = {
             reasons.EXCLUSION_UNFOUNDED: frozenset(self.open.excluded),
             reasons.CANDIDATE_OMITTED: frozenset(self.open.candidates) - frozenset(self._commits),
         }
         disputed = frozenset(map(PeerId, left_out.get(withheld.reason, frozenset()) & frozenset(withheld.peers)))
-        if named or disputed or not (found.without or found.disputed):
-            without, disputed = (*found.without, *named), found.disputed | disputed
-            self._finding = RoundFailure(withheld.reason, withheld.message, without=without, disputed=disputed)
-        return self._consider()
+        if blamed or disputed or not (previous.without or previous.disputed):
+            without, disputed = (*previous.without, *blamed), previous.disputed | disputed
+            self._objection = RoundFailure(withheld.reason, withheld.message, without=without, disputed=disputed)
+        return self._consider_answers()
 
     def on_held_elsewhere(self, signer: PeerId, held: HeldElsewhere) -> None:
         if self._index(signer) in self._quorum.asked:
@@ -252,36 +253,39 @@ class Round:
                 self._ends.setdefault(replica, set()).add(dict(held.ended).get(replica))
 
     @property
-    def ended(self) -> dict[int, bool]:
+    def single_run_ends(self) -> dict[int, bool]:
         """The replicas whose one run is over, and whether each has succeeded. One member that hears the holder prevails."""
-        return {replica: True in said for replica, said in self._ends.items() if None not in said}
+        return {replica: True in reports for replica, reports in self._ends.items() if None not in reports}
 
-    def on_silent(self, signer: PeerId, said: Silent, signed: Signed) -> Effects:
-        """Takes a member's statement. Once they are enough, all who judge the decision get them, and the round goes on."""
-        is_asked = self._index(signer) in self._quorum.asked and said.member in self._quorum.missing
-        if self.phase is not Phase.RELEASING or not is_asked or said.epoch != self.open.epoch:
+    def on_silent(self, signer: PeerId, statement: Silent, signed: Signed) -> Effects:
+        """Records a member's statement that another is silent.
+
+        With enough of them, it informs all who judge the decision, and the round goes on.
+        """
+        is_asked = self._index(signer) in self._quorum.asked and statement.member in self._quorum.missing
+        if self.phase is not Phase.RELEASING or not is_asked or statement.epoch != self.open.epoch:
             return []
-        statements = self._statements.setdefault(said, {})
+        statements = self._statements.setdefault(statement, {})
         statements[signer] = signed
-        shown = Silences(statements=tuple(statements.values()))
-        if not self.local.silent.take(self.local.cluster, self.parts.key_epoch, said, shown.statements):
+        silences = Silences(statements=tuple(statements.values()))
+        if not self.local.silent.record(self.local.cluster, self.parts.key_epoch, statement, silences.statements):
             return []
-        self.silent.add(said.member)
+        self.silent.add(statement.member)
         ranks = self.local.ranking.coordinators(self.shard, Term(self.open.term))
         judges = {*self._commits, *ranks, *map(self._peer, self._quorum.agreeing)}
-        told: Effects = [self.local.send(peer, shown) for peer in sorted(judges - {self.local.peer})]
-        return told if self._could_be_checked() else told + self._consider(waited=True)
+        effects: Effects = [self.local.send(peer, silences) for peer in sorted(judges - {self.local.peer})]
+        return effects if self._could_be_checked() else effects + self._consider_answers(waited=True)
 
     def _on_busy(self) -> Effects:
-        if self._quorum.turned_away:
+        if self._quorum.is_too_busy:
             message = "the committee has too many rounds to evaluate in time"
             return self._give_up(RoundFailure(reasons.COMMITTEE_BUSY, message, turned_away=True))
-        return self._ask_the_busy() + self._consider()
+        return self._ask_the_busy() + self._consider_answers()
 
     def on_mark(self, signer: PeerId, answer: MarkAnswer) -> Effects:
         """Takes a candidate's answer to its boxes, also while an enlarged quorum is at work."""
         if self.phase in (Phase.RELEASING, Phase.SHOWING):
-            self._read.on_mark(signer, answer)
+            self._current_reading.on_mark(signer, answer)
         return self._consider_marks() if self.phase is Phase.SHOWING else []
 
     def on_accept(self, signer: PeerId, accept: Accept, signed: Signed) -> Effects:
@@ -294,30 +298,30 @@ class Round:
         if self.phase is Phase.OFFERING:
             return self._in_offering(Offering.tick)
         if self.phase is Phase.SHOWING:
-            return self._read.tick() + self._consider_marks()
-        if self.phase is Phase.COMMITTING and self.local.now() >= self._look_s:
+            return self._current_reading.tick() + self._consider_marks()
+        if self.phase is Phase.COMMITTING and self.local.now() >= self._search_commits_s:
             return self._look_for_commits()
         if self.phase is Phase.OVER or self.local.now() < self._deadline_s:
             return self._inquire()
         if self.phase is Phase.COMMITTING:
-            return self._close()
+            return self._close_commits()
         self.silent |= self._quorum.missing
-        return self._consider(waited=True) + self._inquire()
+        return self._consider_answers(waited=True) + self._inquire()
 
     # the decision
 
     def _look_for_commits(self) -> Effects:
         """Has the members see for themselves which candidates are silent: they may also hear what was lost on its way here."""
-        self._look_s = float("inf")
+        self._search_commits_s = float("inf")
         peers = tuple(peer for peer in self.open.candidates if peer not in self._commits)
         missing = MissingContents(open=self._signed_open, what="commitments", peers=peers)
         return [self.local.send(self._peer(member), missing) for member in self._quorum.askable]
 
-    def _close(self) -> Effects:
+    def _close_commits(self) -> Effects:
         if not self._commits:
             return self._fail(RoundFailure(reasons.NO_CANDIDATES, "no candidate sent a commitment"))
         ordered = tuple(self._commits[peer] for peer in map(PeerId, self.open.candidates) if peer in self._commits)
-        self._reached("committed")
+        self._record_step("committed")
         self._signed_inputs = self.local.sign(Inputs(round=self.open.round, commits=ordered))
         self._reading = self._reading_of(self._signed_inputs, tuple(PeerId(commit.signer) for commit in ordered))
         effects: Effects = [Send(peer, self._signed_inputs) for peer in self._commits]
@@ -337,14 +341,14 @@ class Round:
         return MarkReading(self.local, self.parts, question) if sealed else WholeReading(self.parts, question)
 
     @property
-    def _read(self) -> Reading:
+    def _current_reading(self) -> Reading:
         """Returns the reading, which exists once the inputs are fixed."""
         assert self._reading is not None
         return self._reading
 
     def _ask(self, evaluation: bytes) -> Effects:
         self.phase = Phase.RELEASING
-        self._until(self.local.settings.release_s)
+        self._set_deadline(self.local.settings.release_s)
         self._inquire_s = float("inf")
         return self._request(self._quorum.asked, evaluation)
 
@@ -378,37 +382,37 @@ class Round:
         again = sorted(self._quorum.ask_twice())
         return self._request(again, next(iter(self._quorum.agreeing.values())).partial.evaluation) if again else []
 
-    def _let_go(self) -> Effects:
+    def _dismiss_members(self) -> Effects:
         """Tells the members that were asked and have not answered that the round is over."""
         waited_for = sorted(self._quorum.missing) if self.phase is Phase.RELEASING else []
         return [self.local.send(self._peer(member), Over(round=self.open.round)) for member in waited_for]
 
-    def _consider(self, *, waited: bool = False) -> Effects:
+    def _consider_answers(self, *, waited: bool = False) -> Effects:
         """Waits on, asks one member more, opens what is there, or gives up."""
         quorum = self._quorum
         if quorum.missing and not waited:
             return []
         if quorum.differing:
-            self._finding = RoundFailure(reasons.EVALUATION_DIFFERS, "committee members evaluated differently")
-        if not quorum.whole:
+            self._objection = RoundFailure(reasons.EVALUATION_DIFFERS, "committee members evaluated differently")
+        if not quorum.is_unanimous:
             agreed = quorum.agreeing
-            evaluation = next(iter(agreed.values())).partial.evaluation if quorum.enough else b""
+            evaluation = next(iter(agreed.values())).partial.evaluation if quorum.can_decrypt else b""
             if quorum.enlarge():
                 return self._ask(evaluation)
-        if quorum.enough and not self._could_be_checked():
+        if quorum.can_decrypt and not self._could_be_checked():
             return self._open_result()
-        if quorum.enough and quorum.missing and self.local.now() < self._release_until_s + self._inquiry_s:
+        if quorum.can_decrypt and quorum.missing and self.local.now() < self._release_until_s + self._inquiry_s:
             return []
-        return self._give_up(self._finding or self._unanswered())
+        return self._give_up(self._objection or self._timeout_failure())
 
     def _could_be_checked(self) -> bool:
-        """True if nobody has checked the decision although a member that is alive could: then no member gives out keys for it."""
+        """True if no member has checked the decision although a living one could. Members give no keys for such a decision."""
         agreeing = self._quorum.agreeing
         return len(agreeing) == self._quorum.threshold and bool(
             possible_checkers(self.parts.key_epoch, agreeing, self.local.cannot_check(self.id))
         )
 
-    def _unanswered(self) -> RoundFailure:
+    def _timeout_failure(self) -> RoundFailure:
         """Says why too few members answered in time without giving a reason: they are too few, or too busy."""
         missing = {member for member in self._quorum.missing if not self.local.is_gone(self._peer(member))}
         if len(missing | set(self._quorum.agreeing)) >= self._quorum.threshold:
@@ -419,47 +423,47 @@ class Round:
         quorum = self._quorum
         self._evaluation = next(iter(quorum.agreeing.values())).partial.evaluation
         try:
-            handed = self._read.open(quorum.asked, quorum.agreeing)
+            box_sends = self._current_reading.open(quorum.asked, quorum.agreeing)
         except DecryptionDisputed as error:
             if quorum.enlarge():
                 return self._ask(self._evaluation)
-            return [self._kept(), *self._give_up(RoundFailure(reasons.DECRYPTION_DISPUTED, error.message[:100]))]
+            return [self._keep_transcript(), *self._give_up(RoundFailure(reasons.DECRYPTION_DISPUTED, error.message[:100]))]
         except PartialInvalid as error:
             log.warning("round %s: %s", self.name, error.message)
             quorum.discard(error.member)
-            self._finding = self._finding or RoundFailure(reasons.DECRYPTION_DISPUTED, error.message[:100])
-            return self._consider(waited=True)
+            self._objection = self._objection or RoundFailure(reasons.DECRYPTION_DISPUTED, error.message[:100])
+            return self._consider_answers(waited=True)
         except (CiphertextInvalid, FheUnavailable) as error:
             return self._give_up(RoundFailure(reasons.FHE_UNAVAILABLE, error.message[:100]))
         self.decided = True
-        if not self._read.somebody_fits:
-            return [self._kept(), *self._fail(RoundFailure(reasons.NO_NODE_FITS, "no eligible node accepts it"))]
-        let_go = self._let_go()
+        if not self._current_reading.some_node_fits:
+            return [self._keep_transcript(), *self._fail(RoundFailure(reasons.NO_NODE_FITS, "no eligible node accepts it"))]
+        dismissals = self._dismiss_members()
         self.phase = Phase.SHOWING
-        return [*handed, *let_go, *self._consider_marks()]
+        return [*box_sends, *dismissals, *self._consider_marks()]
 
     def _consider_marks(self) -> Effects:
         """Waits on, asks one member more for candidates that could not open their marks, or begins the offers."""
-        if self._read.waits:
+        if self._current_reading.waits:
             return []
-        if self._read.disputed and self._quorum.enlarge():
+        if self._current_reading.disputed and self._quorum.enlarge():
             return self._ask(self._evaluation)
         return self._begin_offers()
 
-    def _give_up(self, failed: RoundFailure) -> Effects:
+    def _give_up(self, failure: RoundFailure) -> Effects:
         """Stops asking the committee. Marks that the first quorum has shown still get their offers."""
-        return self._let_go() + self._begin_offers() if self.decided else self._fail(failed)
+        return self._dismiss_members() + self._begin_offers() if self.decided else self._fail(failure)
 
-    def _kept(self) -> Keep:
-        """Keeps the decision and how it came about, wrong partials included, for a later audit."""
-        return Keep(self.id, "coordinator", self._read.transcript(self._offering.offered if self._offering else ()))
+    def _keep_transcript(self) -> Keep:
+        """Returns the effect that stores the round's transcript, wrong partials included, for a later audit."""
+        return Keep(self.id, "coordinator", self._current_reading.transcript(self._offering.offered if self._offering else ()))
 
     # offers
 
     def _begin_offers(self) -> Effects:
-        self._reached("decided")
-        offers = self._read.offers(self.handout, [key.replica for key in self.keys])
-        committee, proofs = self.parts.key_epoch.committee, self._read.chosen()
+        self._record_step("decided")
+        offers = self._current_reading.offers(self.handout, [key.replica for key in self.keys])
+        committee, proofs = self.parts.key_epoch.committee, self._current_reading.chosen_nodes()
         self.phase, self._offering = Phase.OFFERING, Offering(self.local, committee, self.open, proofs, offers, held=self.held)
         return self._in_offering(Offering.make_offers)
 
@@ -469,53 +473,53 @@ class Round:
         if self.phase is not Phase.OFFERING or offering is None:
             return []
         effects = step(offering)
-        if (kept := self._kept()) != self._last_kept:
-            self._last_kept, effects = kept, [kept, *effects]
-        if not offering.offers.over:
+        if (keep := self._keep_transcript()) != self._last_kept:
+            self._last_kept, effects = keep, [keep, *effects]
+        if not offering.offers.is_over:
             return effects
-        if offering.offers.left:
-            return effects + self._fail(self._read.shortfall(offering))
-        self._reached("accepted")
-        self._is_over("Placed")
+        if offering.offers.unplaced:
+            return effects + self._fail(self._current_reading.shortfall(offering))
+        self._record_step("accepted")
+        self._finish("Placed")
         return effects
 
-    def _fail(self, failed: RoundFailure) -> Effects:
-        self.failed = self.failed or failed
+    def _fail(self, failure: RoundFailure) -> Effects:
+        self.failure = self.failure or failure
         return self.end()
 
-    # small things
+    # bookkeeping
 
-    def _reached(self, step: str) -> None:
+    def _record_step(self, step: str) -> None:
         log.info("round %s %s", self.name, step)
         took_s = self.local.now() - self._opened_s
         metrics.ROUND_STEP.labels(step).observe(took_s)
-        self.noted.steps_ms[step] = round(1000 * took_s)
+        self.summary.steps_ms[step] = round(1000 * took_s)
 
-    def _is_over(self, outcome: str) -> None:
+    def _finish(self, outcome: str) -> None:
         if self.phase is not Phase.OVER:
             if self.liars:
                 log.error("round %s: wrong partial decryptions by committee members %s", self.name, list(self.liars))
             metrics.ROUNDS.labels("coordinator", outcome).inc()
-            self.noted.outcome, self.noted.message = outcome, self.failed.message if self.failed else ""
+            self.summary.outcome, self.summary.message = outcome, self.failure.message if self.failure else ""
             took_s = self.local.now() - self._opened_s
             traces.round_ended(
-                self.noted.round,
+                self.summary.round,
                 "coordinator",
                 took_s,
-                self.noted.steps_ms,
+                self.summary.steps_ms,
                 outcome=outcome,
-                epoch=self.noted.epoch,
-                candidates=self.noted.candidates,
+                epoch=self.summary.epoch,
+                candidates=self.summary.candidates,
             )
         self.phase = Phase.OVER
 
-    def _until(self, seconds: float) -> None:
+    def _set_deadline(self, seconds: float) -> None:
         self._deadline_s = self.local.now() + seconds
 
     def _peer(self, member: int) -> PeerId:
         return PeerId(self.parts.key_epoch.committee[member - 1])
 
     def _index(self, peer: PeerId) -> int:
-        """Returns the 1-based Shamir index of a committee member, 0 for anybody else."""
+        """Returns the 1-based Shamir index of a committee member; 0 for any other node."""
         committee = self.parts.key_epoch.committee
         return committee.index(peer) + 1 if peer in committee else 0

@@ -2,12 +2,12 @@
 
 Rank 0 acts; a stand-in acts once all ranks above it have been gone for a while, longer for each rank. A node that begins to act
 knows nothing of the bindings that others made. It takes silence for an answer once every node has said what it holds
-(:mod:`veil.placement.coordinator.roll_call`), or after it has listened for one lease. It need not wait when the log shows that
-nobody else can have bound the replica: no append by another since the replica's template exists. It does not show that while
+(:mod:`veil.placement.coordinator.roll_call`), or after it has listened for one lease. It need not wait when the log shows that no
+other node can have bound the replica: no append by another since the replica's template exists. It does not show that while
 leaves are signed ahead of it.
 
-A node that is cut off begins anew when it is back: the committee may have decided without it. One that may have missed
-writes through the state channel does not act, or it would end replicas whose workloads it does not know yet.
+A node that is cut off listens again when it is back: the committee may have decided without it. One that may have missed writes
+through the state channel does not act, or it would end replicas whose workloads it does not know yet.
 """
 
 from collections.abc import Collection, Iterable
@@ -31,11 +31,11 @@ class ShardWatch:
     """The newest block when this node began to act: no coordinator before it has worked on a later template."""
     listen_until_s: float = 0.0
     heard_since_s: float = float("inf")
-    """Says since when this node, being among the first ranks, has heard of every holder; begins anew when another appends."""
+    """Since when this node, as one of the first ranks, has heard every holder. Another node's append resets it."""
     hindered_since_s: float = float("inf")
-    """Says since when appends by others have made this node listen anew before it had listened to the end."""
-    news: int = 0
-    """Says how many appends by others were seen: what was decided at another count was decided on less."""
+    """Since when other nodes' appends have kept this node from listening to the end."""
+    foreign_appends: int = 0
+    """How many appends by other nodes were seen. A decision that was made at a lower count is stale."""
 
 
 class Shards:
@@ -52,7 +52,7 @@ class Shards:
         self._above: dict[Shard, tuple[PeerId, ...]] = {}
         """Shards in which this node is among the first ranks, and the ranks above it."""
         self._gone_since_s: dict[PeerId, float] = {}
-        self._looked_s = float("-inf")
+        self._ticked_s = float("-inf")
         self._behind_until_s = float("-inf")
         """Until when this node may not have noticed that others wrote while it was cut off."""
         self._roll = RollCall(local)
@@ -75,11 +75,11 @@ class Shards:
         """Returns the end of the log as of :meth:`view_changed`: everything up to it has been taken into account."""
         return self._tails[shard].sequence
 
-    def news(self, shard: Shard) -> int:
-        return self._watches[shard].news
+    def foreign_appends(self, shard: Shard) -> int:
+        return self._watches[shard].foreign_appends
 
     def may_place(self, shard: Shard, since_block: int) -> bool:
-        """True if silence about a replica whose template exists since that block means that nobody holds it."""
+        """True if this node would know of any holder of a replica whose template exists since ``since_block``."""
         watch = self._watches[shard]
         if watch.acting_since_s is None:
             return False
@@ -101,10 +101,10 @@ class Shards:
         """Asks other nodes what they hold of ``shards``, some of those in :attr:`listening`."""
         return self._roll.ask({shard: self.last_sequence(shard) for shard in shards})
 
-    def heard_all_of(self, peer: PeerId, ends: Iterable[ShardEnd]) -> None:
+    def note_roll_answer(self, peer: PeerId, ends: Iterable[ShardEnd]) -> None:
         """Notes that ``peer`` has reported all that it holds of these shards, as of these appends."""
         shards = [Shard(end.shard) for end in ends if end.sequence == self.last_sequence(Shard(end.shard))]
-        self._roll.answered(peer, shards)
+        self._roll.note_answer(peer, shards)
         self._end_listening(shards)
 
     def _end_listening(self, shards: Iterable[Shard]) -> None:
@@ -122,10 +122,10 @@ class Shards:
         return next_up and self.local.now() - self._watches[shard].heard_since_s >= self.local.settings.lease_s
 
     def view_changed(self) -> list[Shard]:
-        """Ranks again and reads the logs on; returns the shards in which another node has appended."""
-        self._looked_s = float("-inf")
+        """Updates the ranks and reads new appends. Returns the shards in which another node has appended."""
+        self._ticked_s = float("-inf")
         term = self.local.ranking.term()
-        news = []
+        changed = []
         for shard, watch in self._watches.items():
             ranks = self.local.ranking.coordinators(shard, term)
             self._above.pop(shard, None)
@@ -135,25 +135,25 @@ class Shards:
             else:
                 watch.heard_since_s = float("inf")
             if any(self._is_foreign(row) for row in self._tails[shard].advance()):
-                watch.news += 1
+                watch.foreign_appends += 1
                 self.listen(shard)
                 watch.hindered_since_s = min(watch.hindered_since_s, self.local.now())
                 watch.heard_since_s = max(watch.heard_since_s, self.local.now())
-                news.append(shard)
-        return news
+                changed.append(shard)
+        return changed
 
     def tick(self) -> None:
         """Begins and ceases to act for shards. It is called more often than anything can have changed."""
         now = self.local.now()
-        if now - self._looked_s < self.local.settings.stand_in_s / 10:
+        if now - self._ticked_s < self.local.settings.stand_in_s / 10:
             return
-        self._looked_s = now
+        self._ticked_s = now
         if cut_off := self.local.cut_off():
             for shard, watch in self._watches.items():
                 self.listen(shard)
                 watch.hindered_since_s = float("inf")
                 watch.heard_since_s = max(watch.heard_since_s, now)
-        self._roll.look(cut_off=cut_off)
+        self._roll.update_gone(cut_off=cut_off)
         is_alone = self.local.is_left_alone()
         gone = {peer for above in self._above.values() for peer in above if is_alone or self.local.seems_gone(peer)}
         self._gone_since_s = {peer: self._gone_since_s.get(peer, now) for peer in gone}

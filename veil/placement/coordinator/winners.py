@@ -14,7 +14,7 @@ from veil.placement.coordinator.outcome import Accepted
 from veil.placement.coordinator.proofs import WinnerProof
 from veil.placement.effects import Effects
 from veil.placement.local import Local
-from veil.placement.rules.eligibility import anchored
+from veil.placement.rules.eligibility import find_workload
 from veil.placement.rules.ranking import shard_of
 from veil.types import ObjectId, PeerId, ReplicaKey, Shard
 from veil.wire.placement.rounds import AnyBound
@@ -28,47 +28,47 @@ class Winners:
         self._leases = leases
         self._proofs: dict[ReplicaKey, WinnerProof] = {}
         self._due_s = 0.0
-        self._asked: set[tuple[PeerId, bytes, bytes]] = set()
+        self._key_requests: set[tuple[PeerId, bytes, bytes]] = set()
         """The winners, rounds and roots for which keys were asked since the last repetition."""
 
-    def won(self, key: ReplicaKey, bound: AnyBound, accepted: Accepted) -> Effects:
+    def notify(self, key: ReplicaKey, bound: AnyBound, accepted: Accepted) -> Effects:
         if accepted.proof is not None:
             self._proofs[key] = accepted.proof
-        return self._tell(bound, accepted.proof)
+        return self._send_proof(bound, accepted.proof)
 
     def forget(self, key: ReplicaKey) -> None:
         """Forgets a winner that has what it needs, or does not hold the replica."""
         self._proofs.pop(key, None)
 
-    def tell_again(self, is_acting: Callable[[Shard], bool]) -> Effects:
+    def notify_again(self, is_acting: Callable[[Shard], bool]) -> Effects:
         """Tells winners again that were not heard yet, or wait for a key or for this node's word that they are alone."""
         now = self.local.now()
         if now < self._due_s:
             return []
         self._due_s = now + self.local.settings.bound_retry_s
-        self._asked.clear()
+        self._key_requests.clear()
         effects: Effects = []
         for key, lease in self._leases.all().items():
             waits = lease.status.reason == reasons.WAITING_FOR_KEY and key in self._proofs
             waits = waits or (lease.status.reason == reasons.WAITING_FOR_HOLDER and self.local.standby.log_may_lack())
             if (waits or not lease.renewed) and is_acting(shard_of(key.object_id)):
-                effects += self._tell(lease.bound, self._proofs.get(key))
+                effects += self._send_proof(lease.bound, self._proofs.get(key))
         return effects
 
-    def _tell(self, bound: AnyBound, proof: WinnerProof | None) -> Effects:
+    def _send_proof(self, bound: AnyBound, proof: WinnerProof | None) -> Effects:
         """Sends the proof to the winner; for a confidential workload also its template's key.
 
         One key opens the template for all replicas that the winner has of a round, so it is asked for once.
         """
         winner = PeerId(bound.leaf.peer)
         effects: Effects = [self.local.send(winner, bound)]
-        found = anchored(self.local.view, ObjectId(bound.leaf.object_id))
+        workload = find_workload(self.local.view, ObjectId(bound.leaf.object_id))
         parts = self.local.parts_of(bound.leaf.epoch)
-        if found is None or not found.envelope.template or proof is None or parts is None:
+        if workload is None or not workload.envelope.template or proof is None or parts is None:
             return effects
-        if (asked := (winner, bound.leaf.round, bound.root)) in self._asked:
+        if (request_id := (winner, bound.leaf.round, bound.root)) in self._key_requests:
             return effects
-        self._asked.add(asked)
+        self._key_requests.add(request_id)
         request = proof.key_request(winner, "template", bound)
         committee = parts.key_epoch.committee
         return effects + [self.local.send(PeerId(committee[member - 1]), request) for member in proof.members]

@@ -13,7 +13,7 @@ from veil.wire.placement.holders import HolderConfirmed, HolderQuestion
 from veil.wire.placement.rounds import Leaf
 
 ANSWER_RENEWALS = 3
-"""For how many cadences the answers to one question count."""
+"""For how many ``renew_s`` the answers to one question count."""
 
 
 @dataclass(slots=True)
@@ -30,7 +30,7 @@ class Contests:
         self._contests: dict[Leaf, _Contest] = {}
 
     def is_confirmed(self, leaf: Leaf) -> bool:
-        """True if a threshold of the committee has just named ``leaf``. The first call has them asked."""
+        """True if a threshold of the committee has just confirmed ``leaf``. The first call queues the question."""
         now, contest = self.local.now(), self._contests.get(leaf)
         if contest is None or now >= contest.until_s:
             question = HolderQuestion(leaf=leaf, nonce=self.local.random.bytes(16))

@@ -30,11 +30,11 @@ from veil.types import Digest, NamespaceId, ObjectId, PeerId, ReplicaKey
 from veil.wire.steering import is_at
 
 RETURN_RENEWALS = 3
-"""How many cadences a rival waits for the holder that this node knew before its restart."""
+"""For how many ``renew_s`` a rival waits for the holder that this node knew before its restart."""
 
 
 @dataclass(slots=True)
-class _Admitted:
+class _Admission:
     claim: ReplicaClaim
     heard_s: float
     is_moving: bool
@@ -46,7 +46,7 @@ class HolderGate:
     def __init__(self, local: Local, before_restart: Mapping[ReplicaKey, Digest]) -> None:
         self.local = local
         self.contests = Contests(local)
-        self._admitted: dict[ReplicaKey, _Admitted] = {}
+        self._admitted: dict[ReplicaKey, _Admission] = {}
         self._before_restart = dict(before_restart)
         self._contested_s: dict[ReplicaKey, float] = {}
         self._review_s = 0.0
@@ -58,11 +58,11 @@ class HolderGate:
             return None
         self._before_restart.pop(key, None)
         self._contested_s.pop(key, None)
-        self._admitted[key] = _Admitted(claim, self.local.now(), is_moving)
+        self._admitted[key] = _Admission(claim, self.local.now(), is_moving)
         return Holder(proof=ADMITTED, key=key, bound=claim.bound)
 
     def release(self, sender: PeerId, claim: ReplicaClaim) -> bool:
-        """Takes a node's word that it has stopped. True if that leaves the replica without a holder."""
+        """Handles a node's report that it has stopped. True if that leaves the replica without a holder."""
         key = key_of(claim.leaf)
         is_of_another = key in self._admitted and self._admitted[key].claim.leaf != claim.leaf
         if is_of_another or self.admit(sender, claim) is None:
@@ -70,10 +70,10 @@ class HolderGate:
         del self._admitted[key]
         return True
 
-    def answers(self, key: ReplicaKey) -> bool:
+    def has_live_holder(self, key: ReplicaKey) -> bool:
         """True if the replica has a holder that was heard of late. The committee counts a holder off after the same time."""
-        admitted = self._admitted.get(key)
-        return admitted is not None and self.local.now() - admitted.heard_s < self.local.settings.holder_silent_s
+        admission = self._admitted.get(key)
+        return admission is not None and self.local.now() - admission.heard_s < self.local.settings.holder_silent_s
 
     def is_leaving(self, key: ReplicaKey) -> bool:
         """True if the replica's holder wants to be replaced."""
@@ -86,20 +86,23 @@ class HolderGate:
             return [], []
         self._review_s = now + settings.lease_s
         silent, revoked = [], []
-        for key, admitted in self._admitted.items():
-            if now - admitted.heard_s >= SILENT_LEASES * settings.lease_s:
+        for key, admission in self._admitted.items():
+            if now - admission.heard_s >= SILENT_LEASES * settings.lease_s:
                 silent.append(key)
-            elif not self._counts(key, admitted.claim):
+            elif not self._counts(key, admission.claim):
                 revoked.append(key)
         for key in (*silent, *revoked):
             del self._admitted[key]
         return silent, revoked
 
     def _counts(self, key: ReplicaKey, claim: ReplicaClaim) -> bool:
-        """A known holder also counts while this node loads its first key epoch, and while its deleted workload ends."""
-        local, leaf, admitted = self.local, claim.leaf, self._admitted.get(key)
-        is_known = admitted.claim.leaf == leaf if admitted else self._before_restart.get(key) == hash_of(leaf)
-        is_sound = admitted is not None and admitted.claim.bound == claim.bound
+        """True if the claim is valid.
+
+        A known holder also counts while this node loads its first key epoch, and while its deleted workload ends.
+        """
+        local, leaf, admission = self.local, claim.leaf, self._admitted.get(key)
+        is_known = admission.claim.leaf == leaf if admission else self._before_restart.get(key) == hash_of(leaf)
+        is_sound = admission is not None and admission.claim.bound == claim.bound
         if leaf.peer not in local.view.nodes().members or not is_bound(local, claim.bound, sound=is_sound):
             return False
         if not is_known and not local.has_read_chain():  # an old block may have an old list, and need no endorsements
@@ -114,9 +117,9 @@ class HolderGate:
 
     def _is_taken(self, key: ReplicaKey, claim: ReplicaClaim) -> bool:
         """True if another node has the replica, and answers or may be about to."""
-        if (admitted := self._admitted.get(key)) is not None:
-            is_successor = admitted.is_moving and rank_of(claim.bound) > rank_of(admitted.claim.bound)
-            if is_successor or admitted.claim.leaf.peer == claim.leaf.peer or not self.answers(key):
+        if (admission := self._admitted.get(key)) is not None:
+            is_successor = admission.is_moving and rank_of(claim.bound) > rank_of(admission.claim.bound)
+            if is_successor or admission.claim.leaf.peer == claim.leaf.peer or not self.has_live_holder(key):
                 return False
             return not (needs_endorsements(self.local.view) and self.contests.is_confirmed(claim.leaf))
         return self._before_restart.get(key) != hash_of(claim.leaf) and self.awaits_holder(key)
@@ -140,11 +143,11 @@ def data_holder(
     nodes = [node for node in view.nodes() if place and node.proven and node.status != "Pending" and is_at(place, node.peer)]
     if len(nodes) != 1 or not nodes[0].is_member:
         return None
-    anchored = [user for user in users if workload_of(view, user) is not None]
+    existing_users = [user for user in users if workload_of(view, user) is not None]
     if nodes[0].peer in homes or not needs_endorsements(view):
         is_admitted = True
-    elif anchored:
-        is_admitted = any(is_listed(view, nodes[0].peer, user) for user in anchored)
+    elif existing_users:
+        is_admitted = any(is_listed(view, nodes[0].peer, user) for user in existing_users)
     else:
         is_admitted = is_among(nodes[0], organisations_of_namespace(view, namespace))
     return DataHolder(proof=ADMITTED, peer=nodes[0].peer) if is_admitted else None

@@ -29,7 +29,7 @@ from veil.errors import SignatureInvalid
 from veil.placement.local import Local
 from veil.placement.log.leaves import PROOFS_REMEMBERED, hash_of, leaf_is_appended
 from veil.placement.ports import ClusterView
-from veil.placement.rules.eligibility import anchored
+from veil.placement.rules.eligibility import find_workload
 from veil.placement.rules.ranking import shard_of
 from veil.placement.rules.standby import always_signs
 from veil.store.organisations import is_among, organisations_for
@@ -40,9 +40,9 @@ from veil.wire.placement.rounds import AnyBound, Bound, Countersignature, Counte
 from veil.wire.signed import verify_signature
 
 SIGNED_TERMS = 28
-"""How many terms signatures alone bind a replica for: a good day of hours.
+"""For how many terms signatures alone bind a replica: a little over a day with terms of an hour.
 
-Half of it is for everything to be appended together, the other half for a chain that takes nothing.
+Leaves gather for one append during the first half. The second half is a margin for a chain that accepts no transactions.
 """
 
 
@@ -52,7 +52,7 @@ def is_bound(local: Local, bound: AnyBound, *, final: bool = False, sound: bool 
     ``sound``: the caller has checked the hashes and signatures of this very proof before. No view changes what they come to.
     """
     if isinstance(bound, Bound):
-        return leaf_is_appended(local, bound, final=final, sound=sound) and _may_stand(local, bound)
+        return leaf_is_appended(local, bound, final=final, sound=sound) and _is_admissible(local, bound)
     is_in_force = (not final or local.standby.log_may_lack()) and _terms_left(local, bound) >= 0
     policy = local.view.policy()
     if policy.channel_standby or (final and compatibility.ENDORSEMENTS.is_in(policy.least_version)):
@@ -67,20 +67,20 @@ def is_signed_apart(view: ClusterView, signers: Collection[bytes]) -> bool:
     return len(organisations) > 1 or all(node.organisation in organisations for node in nodes.members.values())
 
 
-def _may_stand(local: Local, bound: Bound) -> bool:
+def _is_admissible(local: Local, bound: Bound) -> bool:
     """True if an appended leaf is in its own shard, and names a node that its workload admitted then.
 
     A coordinator can append what no round decided. Later changes of a namespace's list move no replica, so they do not count.
     Where leaves are always signed first, the append can be half a day later, so there only the workload's own list counts.
     """
-    view, of = local.view, ObjectId(bound.leaf.object_id)
-    if bound.shard != shard_of(of):
+    view, object_id = local.view, ObjectId(bound.leaf.object_id)
+    if bound.shard != shard_of(object_id):
         return False
-    found, appended = anchored(view, of), view.log_at(bound.shard, bound.sequence)
-    if found is None or found.generation != bound.leaf.generation or appended is None:
+    workload, log_row = find_workload(view, object_id), view.log_at(bound.shard, bound.sequence)
+    if workload is None or workload.generation != bound.leaf.generation or log_row is None:
         return True
-    admitted = organisations_for(view, found.envelope, before=0 if always_signs(view) else appended.block)
-    return not admitted or is_among(view.nodes().by_peer.get(PeerId(bound.leaf.peer)), admitted)
+    organisations = organisations_for(view, workload.envelope, before=0 if always_signs(view) else log_row.block)
+    return not organisations or is_among(view.nodes().by_peer.get(PeerId(bound.leaf.peer)), organisations)
 
 
 def rank_of(bound: AnyBound) -> tuple[int, int, bytes]:
@@ -96,15 +96,15 @@ def rank_of(bound: AnyBound) -> tuple[int, int, bytes]:
 
 def is_overdue(local: Local, signed: Countersigned) -> bool:
     """True if half of the time is over in which the signatures stand in for an append, or the gate admits no node for them."""
-    return 2 * _terms_left(local, signed) <= _terms(local, signed) or not is_signed_apart(local.view, signed.signers)
+    return 2 * _terms_left(local, signed) <= _terms_valid(local, signed) or not is_signed_apart(local.view, signed.signers)
 
 
 def _terms_left(local: Local, signed: Countersigned) -> int:
-    return _terms(local, signed) - local.view.terms_since(Term(signed.term))
+    return _terms_valid(local, signed) - local.view.terms_since(Term(signed.term))
 
 
-def _terms(local: Local, signed: Countersigned) -> int:
-    """In a term without members of its own any node could sign: that is to be in the log before the next one ends."""
+def _terms_valid(local: Local, signed: Countersigned) -> int:
+    """Returns for how many terms the signatures bind. It is 1 if their term had no members, because any node could sign then."""
     return SIGNED_TERMS if local.view.term_members(signed.term) else 1
 
 
@@ -121,12 +121,12 @@ def is_signed(local: Local, signed: Countersigned, *, sound: bool = False) -> bo
 @lru_cache(maxsize=PROOFS_REMEMBERED)
 def _is_sound(signed: Countersigned, cluster: ClusterId) -> bool:
     """True if two different nodes signed, both signatures hold, and the proof leads from the leaf to the signed root."""
-    said = Countersignature(shard=signed.shard, term=signed.term, after=signed.after, root=signed.root)
+    statement = Countersignature(shard=signed.shard, term=signed.term, after=signed.after, root=signed.root)
     if signed.signers[0] == signed.signers[1] or not is_in(hash_of(signed.leaf), signed.proof, signed.root):
         return False
     try:
         for signer, signature in zip(signed.signers, signed.signatures, strict=True):
-            verify_signature(signature, cluster, said, by=PeerId(signer))
+            verify_signature(signature, cluster, statement, by=PeerId(signer))
     except SignatureInvalid:
         return False
     return True

@@ -12,9 +12,9 @@ PROOFS_REMEMBERED = 8192
 """How many leaves and proofs have their hashes remembered."""
 
 
-def key_of(said: Leaf | PendingReason) -> ReplicaKey:
+def key_of(message: Leaf | PendingReason) -> ReplicaKey:
     """Returns the replica that a message is about."""
-    return ReplicaKey(ObjectId(said.object_id), Generation(said.generation), said.replica)
+    return ReplicaKey(ObjectId(message.object_id), Generation(message.generation), message.replica)
 
 
 @lru_cache(maxsize=PROOFS_REMEMBERED)

@@ -1,4 +1,4 @@
-"""Tracks where the placement logs end, as this node's view has them, without reading them anew each time."""
+"""Tracks where the placement logs end, as this node's view has them, without reading them again each time."""
 
 from collections.abc import Callable
 
@@ -22,19 +22,22 @@ class LogTail:
 
     def since(self, block: int) -> list[LogRow]:
         """Returns rows in blocks from ``block`` on, newest first."""
-        found = []
+        rows = []
         for row in reversed(self._rows):
             if row.block < block:
                 break
-            found.append(row)
-        return found
+            rows.append(row)
+        return rows
 
     def after(self, sequence: int) -> list[LogRow]:
         """Returns rows with a higher sequence, oldest first."""
         return self._rows[sequence:] if sequence >= 0 else list(self._rows)
 
     def advance(self) -> list[LogRow]:
-        """Returns rows that are new since the last call, oldest first (after a reorg: also those that took a sequence anew)."""
+        """Returns the rows that are new since the last call, oldest first.
+
+        After a reorg these include rows that replace others.
+        """
         if not self._rows and self._view.log_at(self._shard, 1) is not None:
             self._rows = list(self._view.log(self._shard))
             return list(self._rows)
@@ -54,17 +57,17 @@ class LogTails:
         self._view = view
         self._counts = counts
         self._tails: dict[Shard, LogTail] = {}
-        self._news: dict[Shard, int] = {}
+        self._new_appends: dict[Shard, int] = {}
 
-    def of(self, shard: Shard) -> LogTail:
+    def advance(self, shard: Shard) -> LogTail:
         """Returns the shard's tail, advanced to the view's end."""
         if shard not in self._tails:
-            self._tails[shard], self._news[shard] = LogTail(self._view, shard), 0
+            self._tails[shard], self._new_appends[shard] = LogTail(self._view, shard), 0
             self._tails[shard].advance()
         else:
-            self._news[shard] += sum(self._counts(row) for row in self._tails[shard].advance())
+            self._new_appends[shard] += sum(self._counts(row) for row in self._tails[shard].advance())
         return self._tails[shard]
 
-    def news(self, shard: Shard) -> int:
-        """Counts the appends that count, from when the shard was first asked for to the last :meth:`of`."""
-        return self._news.get(shard, 0)
+    def new_appends(self, shard: Shard) -> int:
+        """Returns how many valid appends have come between the first and the last :meth:`advance` of the shard."""
+        return self._new_appends.get(shard, 0)

@@ -1,6 +1,6 @@
 """Decides when a new replica may take the room that another one left on its node. All roles go by these rules.
 
-A takeover asks nobody about room: the node has kept the room of a replica that ended, and the new one is no larger. So it tells
+A takeover asks no node about room: the node has kept the room of a replica that ended, and the new one is no larger. So it tells
 nothing about the node's load, and costs no decision. It gives the node nothing that a lie about its room would not.
 
 1. The coordinator signs a ``Takeover``, which names the old leaf of each place, and sends it to their node.
@@ -24,7 +24,7 @@ from veil.placement.local import Local
 from veil.placement.log.bindings import is_bound
 from veil.placement.log.leaves import hash_of
 from veil.placement.ports import ClusterView
-from veil.placement.rules.eligibility import Anchored, anchored, eligible
+from veil.placement.rules.eligibility import AnchoredWorkload, eligible_nodes, find_workload
 from veil.placement.rules.groups import is_group
 from veil.placement.rules.ranking import shard_of
 from veil.placement.rules.standby import always_signs
@@ -54,7 +54,7 @@ def can_take_over(envelope: Envelope) -> bool:
     return not (is_group(envelope) or envelope.apart or envelope.pool)
 
 
-def wishes_of(envelope: Envelope) -> Hashable:
+def constraints_of(envelope: Envelope) -> Hashable:
     """Returns what a workload asks of its nodes. A place goes only to a replica that asks the same, so a change takes effect."""
     selection = (canonical(envelope.selected_labels), canonical(envelope.tolerations), repr(envelope.node_affinity))
     trust = (envelope.vouched_labels, envelope.datasets, envelope.organisations)
@@ -65,10 +65,10 @@ def fits_place(replica: Figures, place: Figures) -> bool:
     return all(map(le, astuple(replica), astuple(place)))
 
 
-def next_run_of(found: Anchored) -> ObjectId | None:
-    """Returns the workload that gets the places of ``found``'s replicas once they have succeeded, if it names one."""
-    name = found.envelope.labels.get(LABEL_NEXT_RUN)
-    return object_id(found.envelope.namespace, name) if name else None
+def next_run_of(workload: AnchoredWorkload) -> ObjectId | None:
+    """Returns the workload that gets the places of ``workload``'s replicas once they have succeeded, if it names one."""
+    name = workload.envelope.labels.get(LABEL_NEXT_RUN)
+    return object_id(workload.envelope.namespace, name) if name else None
 
 
 def has_more_to_run(envelope: Envelope) -> bool:
@@ -79,17 +79,19 @@ def has_more_to_run(envelope: Envelope) -> bool:
 
 def is_left_to(view: ClusterView, place: Bound, heir: ObjectId) -> bool:
     """True if the place is one of the workload itself, of its run before, or of a pool of its namespace."""
-    before = ObjectId(place.leaf.object_id)
-    if before == heir:
+    predecessor_id = ObjectId(place.leaf.object_id)
+    if predecessor_id == heir:
         return True
-    found = anchored(view, before)
+    predecessor = find_workload(view, predecessor_id)
     return (
-        found is not None and namespace_of(before) == namespace_of(heir) and (found.envelope.pool or next_run_of(found) == heir)
+        predecessor is not None
+        and namespace_of(predecessor_id) == namespace_of(heir)
+        and (predecessor.envelope.pool or next_run_of(predecessor) == heir)
     )
 
 
 def read_takeover(signed: Signed, cluster: ClusterId) -> tuple[Takeover, Open]:
-    """Returns a takeover, and the same as a round whose one candidate is its node. Raises SignatureInvalid, WireInvalid."""
+    """Returns a takeover, and an equivalent opening whose one candidate is its node. Raises SignatureInvalid, WireInvalid."""
     takeover = open_signed(signed, cluster, Takeover)
     nodes, leaves = {place.leaf.peer for place in takeover.places}, {hash_of(place.leaf) for place in takeover.places}
     if len(nodes) > 1 or not len(leaves) == len(takeover.places) == len(set(takeover.replicas)) == len(takeover.replicas):
@@ -114,13 +116,13 @@ def transcript_of(signed: Signed) -> Digest:
     return sha256(b"veil/takeover.1" + encode(signed))
 
 
-def check_places(local: Local, takeover: Takeover, found: Anchored) -> None:
-    """Raises Untrusted unless the workload ``found`` may take these places, by this node's own view."""
-    if not are_allowed(local.view) or not can_take_over(found.envelope):
+def check_places(local: Local, takeover: Takeover, workload: AnchoredWorkload) -> None:
+    """Raises Untrusted unless the workload may take these places, by this node's own view."""
+    if not are_allowed(local.view) or not can_take_over(workload.envelope):
         raise Untrusted("the workload needs a decision")
-    if max(takeover.replicas) >= found.envelope.replicas:
+    if max(takeover.replicas) >= workload.envelope.replicas:
         raise Untrusted("the chain has fewer replicas")
-    if PeerId(takeover.places[0].leaf.peer) not in eligible(local.view, found.envelope):
+    if PeerId(takeover.places[0].leaf.peer) not in eligible_nodes(local.view, workload.envelope):
         raise Untrusted("the node is not eligible")
-    if not all(is_left_to(local.view, place, found.object_id) and is_bound(local, place) for place in takeover.places):
+    if not all(is_left_to(local.view, place, workload.object_id) and is_bound(local, place) for place in takeover.places):
         raise Untrusted("a place is not in the log, or is not left to this workload")

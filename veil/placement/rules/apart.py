@@ -5,7 +5,7 @@ the coordinator knows where the replicas are.
 
 * A round leaves out the organisations and regions that have their share. It names one node of each, so that the list stays
   short and does not show the holder. The nodes that are left have to be company (:mod:`veil.placement.rules.company`).
-* A rule about single nodes leaves nobody out. Each node counts its own replicas and says in its encrypted table what follows.
+* A rule about single nodes leaves no node out. Each node counts its own replicas and says in its encrypted table what follows.
 
 Everything here is pure: the simulations in ``bench`` use it as the coordinator does.
 """
@@ -33,9 +33,9 @@ Domains = Mapping[PeerId, str]
 """The domain of each eligible node."""
 
 
-def domains_of(rows: Iterable[NodeRow], able: Collection[PeerId], by: DomainKind) -> Domains:
-    """Returns the domain of each node in ``able``."""
-    return {row.peer: _domain(row, by) for row in rows if row.peer in able}
+def domains_of(rows: Iterable[NodeRow], eligible_peers: Collection[PeerId], by: DomainKind) -> Domains:
+    """Returns the domain of each node in ``eligible_peers``."""
+    return {row.peer: _domain(row, by) for row in rows if row.peer in eligible_peers}
 
 
 def _domain(row: NodeRow, by: DomainKind) -> str:
@@ -57,7 +57,7 @@ class DomainRule:
         """True if a round leaves out the domains that have their share."""
         return self.rule.by in LEFT_OUT_AS
 
-    def counted(self, more: Counts) -> Counter[str]:
+    def counts_with(self, more: Counts) -> Counter[str]:
         """Returns the replicas of each domain, with ``more`` on these nodes."""
         return Counter(self.placed) + _by_domain(self.domains, more)
 
@@ -66,28 +66,28 @@ class DomainRule:
         largest = max(sizes.values(), default=0)
         return [peer for peer, name in self.domains.items() if sizes[name] < largest]
 
-    def served(self, taken: Counts, offered: Counts) -> set[str]:
+    def full_domains(self, taken: Counts, offered: Counts) -> set[str]:
         """Returns the domains that may get no further offer.
 
         An open offer counts against its own domain, and for no other: its node may still refuse.
         """
         if self.rule.preferred and not self.narrows:
             return set()
-        sure, names = self.counted(taken), set(self.domains.values())
-        most = sure + _by_domain(self.domains, offered)
+        accepted, names = self.counts_with(taken), set(self.domains.values())
+        with_offers = accepted + _by_domain(self.domains, offered)
         skew = self.rule.max_skew or int(self.rule.preferred)
         if not skew:
-            return {name for name in names if most[name]}
-        emptiest = sorted(names, key=sure.__getitem__)[:2]
-        return {name for name in names if any(most[name] - sure[other] >= skew for other in emptiest if other != name)}
+            return {name for name in names if with_offers[name]}
+        emptiest = sorted(names, key=accepted.__getitem__)[:2]
+        return {name for name in names if any(with_offers[name] - accepted[other] >= skew for other in emptiest if other != name)}
 
 
 def _by_domain(domains: Domains, counts: Counts) -> Counter[str]:
-    summed: Counter[str] = Counter()
+    totals: Counter[str] = Counter()
     for peer, count in counts.items():
         if peer in domains:
-            summed[domains[peer]] += count
-    return summed
+            totals[domains[peer]] += count
+    return totals
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,29 +105,30 @@ class Tally:
         cls,
         rules: Iterable[Apart],
         rows: Sequence[NodeRow],
-        able: Collection[PeerId],
+        eligible_peers: Collection[PeerId],
         held: Counts,
         strangers: Collection[PeerId] = (),
     ) -> "Tally":
         """Returns the tally of a workload whose replicas are ``held``.
 
-        Only the eligible nodes, ``able``, make domains: an organisation that has left is not the emptiest for ever. A replica on
-        a cordoned node still counts for that node's domain.
+        Only the eligible nodes, ``eligible_peers``, make domains: an organisation that has left is not the emptiest for ever. A
+        replica on a cordoned node still counts for that node's domain.
         """
-        counted = [
-            DomainRule(one, domains_of(rows, able, one.by), _by_domain(domains_of(rows, held, one.by), held)) for one in rules
+        domain_rules = [
+            DomainRule(rule, domains_of(rows, eligible_peers, rule.by), _by_domain(domains_of(rows, held, rule.by), held))
+            for rule in rules
         ]
-        return cls(counted, strangers)
+        return cls(domain_rules, strangers)
 
     @property
     def strict(self) -> "Tally":
         """Returns the tally without the preferred rules that leave nodes out."""
-        return replace(self, rules=[one for one in self.rules if not (one.rule.preferred and one.narrows)])
+        return replace(self, rules=[entry for entry in self.rules if not (entry.rule.preferred and entry.narrows)])
 
     @property
     def left_out(self) -> set[PeerId]:
         """Returns the nodes whose organisation or region has its share."""
-        return Tally([one for one in self.rules if one.narrows]).barred({}, {})
+        return Tally([rule for rule in self.rules if rule.narrows]).barred_nodes({}, {})
 
     @property
     def exposed(self) -> set[PeerId]:
@@ -135,58 +136,66 @@ class Tally:
 
         If offers sought out such a node, it would get one whenever it has a mark, and the tenant would see its mark.
         """
-        return {peer for one in self.rules for peer in one.in_small_domains() if peer in self.strangers}
+        return {peer for rule in self.rules for peer in rule.in_small_domains() if peer in self.strangers}
 
     @property
     def ahead(self) -> set[PeerId]:
         """Returns the nodes that step back for a rule about single nodes: they have more replicas than the average."""
-        averages = [(one, sum(one.placed.values()) / len(one.domains)) for one in self.rules if not one.narrows and one.domains]
-        return {peer for one, average in averages for peer, name in one.domains.items() if one.placed.get(name, 0) > average}
+        nodes: set[PeerId] = set()
+        for rule in self.rules:
+            if rule.domains and not rule.narrows:
+                average = sum(rule.placed.values()) / len(rule.domains)
+                nodes.update(peer for peer, name in rule.domains.items() if rule.placed.get(name, 0) > average)
+        return nodes
 
-    def barred(self, taken: Counts, offered: Counts) -> set[PeerId]:
+    def barred_nodes(self, taken: Counts, offered: Counts) -> set[PeerId]:
         """Returns the nodes that may get no offer, once some replicas of the round are ``taken`` and more are ``offered``."""
-        served = [(one.domains, one.served(taken, offered)) for one in self.rules]
-        return {peer for domains, names in served for peer, name in domains.items() if name in names}.union(self.spared)
+        full = [(rule.domains, rule.full_domains(taken, offered)) for rule in self.rules]
+        return {peer for domains, names in full for peer, name in domains.items() if name in names}.union(self.spared)
 
     def emptiest(self, peers: Iterable[PeerId], more: Counts) -> PeerId:
         """Returns the first of the nodes whose domains have the fewest replicas, with ``more`` on some nodes."""
-        counted = [(one.domains, one.counted(more)) for one in self.rules]
-        return min(peers, key=lambda peer: [*(counts[domains[peer]] for domains, counts in counted), more.get(peer, 0)])
+        per_rule = [(rule.domains, rule.counts_with(more)) for rule in self.rules]
+        return min(peers, key=lambda peer: [*(counts[domains[peer]] for domains, counts in per_rule), more.get(peer, 0)])
 
     def exclusions(self, asked: Collection[PeerId]) -> list[Exclusion]:
         """Returns one exclusion for each organisation and region that has its share and a node among ``asked``."""
-        found, left = [], set(asked)
-        for one in (one for one in self.rules if one.narrows):
-            served = one.served({}, {})
-            first = {one.domains[peer]: peer for peer in sorted(left, reverse=True) if one.domains[peer] in served}
-            found += [Exclusion(peer=peer, reason=LEFT_OUT_AS[one.rule.by]) for peer in first.values()]
-            left = {peer for peer in left if one.domains[peer] not in served}
-        return found
+        exclusions, remaining = [], set(asked)
+        for domain_rule in self.rules:
+            if not domain_rule.narrows:
+                continue
+            full = domain_rule.full_domains({}, {})
+            first = {
+                domain_rule.domains[peer]: peer for peer in sorted(remaining, reverse=True) if domain_rule.domains[peer] in full
+            }
+            exclusions += [Exclusion(peer=peer, reason=LEFT_OUT_AS[domain_rule.rule.by]) for peer in first.values()]
+            remaining = {peer for peer in remaining if domain_rule.domains[peer] not in full}
+        return exclusions
 
 
 NO_RULES = Tally()
 
 
-def excluded_nodes(rows: Sequence[NodeRow], able: Collection[PeerId], exclusions: Collection[Exclusion]) -> set[PeerId]:
+def excluded_nodes(rows: Sequence[NodeRow], eligible_peers: Collection[PeerId], exclusions: Collection[Exclusion]) -> set[PeerId]:
     """Returns the nodes that ``exclusions`` name, and the eligible nodes of the domains that some of them stand for."""
-    out = {PeerId(one.peer) for one in exclusions}
+    excluded = {PeerId(exclusion.peer) for exclusion in exclusions}
     for by, reason in LEFT_OUT_AS.items():
-        if named := {one.peer for one in exclusions if one.reason == reason}:
-            served = {_domain(row, by) for row in rows if row.peer in named}
-            out |= {peer for peer, name in domains_of(rows, able, by).items() if name in served}
-    return out
+        if representatives := {exclusion.peer for exclusion in exclusions if exclusion.reason == reason}:
+            served = {_domain(row, by) for row in rows if row.peer in representatives}
+            excluded |= {peer for peer, name in domains_of(rows, eligible_peers, by).items() if name in served}
+    return excluded
 
 
-def unfounded(rules: Collection[Apart], exclusions: Collection[Exclusion], *, placed: int) -> list[Exclusion]:
+def unfounded_exclusions(rules: Collection[Apart], exclusions: Collection[Exclusion], *, placed: int) -> list[Exclusion]:
     """Returns the exclusions of domains that cannot be right, for a workload with at most ``placed`` replicas outside the round.
 
     Members do not know where replicas are. But a domain that has its share has at least one, and the workload has a rule for it.
     """
     wrong = []
     for by, reason in LEFT_OUT_AS.items():
-        named = [one for one in exclusions if one.reason == reason]
-        if len(named) > (placed if any(rule.by == by for rule in rules) else 0):
-            wrong += named
+        of_this_kind = [exclusion for exclusion in exclusions if exclusion.reason == reason]
+        if len(of_this_kind) > (placed if any(rule.by == by for rule in rules) else 0):
+            wrong += of_this_kind
     return wrong
 
 

@@ -1,11 +1,11 @@
-"""Decides which nodes a round asks together: a round with few nodes of other organisations would single one out.
+"""Decides whether a round has *company*: enough nodes of other organisations that its result singles none of them out.
 
-Where a replica goes tells its owner something about the nodes that it could have gone to, and less of each the more they are.
-So a workload that selects a few nodes of strangers needs leave: the operators of such nodes give it by a label, or the registry
-by a role. Nobody needs leave for nodes of the own organisation. They are no company either: who asks knows their answer.
+Where a replica goes tells its owner something about the nodes that it could have gone to, and less of each the more they are. So
+a workload that selects a few nodes of strangers needs permission: the operators of such nodes give it by a label, or the registry
+by a role. Nodes of its own organisation need none. They are no company either: the asker knows their answer.
 
-A node that the asker's organisation handed to another account is both: that account has given no leave, and the asker may well
-know its answer. So it is no company for the nodes of other organisations.
+A node that the asker's organisation handed to another account is both: that account has given no permission, and the asker may
+well know its answer. So it is no company for the nodes of other organisations.
 
 A site that has approved an owner for a dataset has given permission for the workloads that mount it, and for no others. A site
 that has not is no candidate of such a workload, so naming a dataset never narrows a round down to strangers.
@@ -17,7 +17,7 @@ from collections.abc import Collection, Iterable
 from msgspec import structs
 
 from veil.placement.ports import Asker, ClusterView
-from veil.placement.rules.eligibility import Anchored, anchored, approving, eligible
+from veil.placement.rules.eligibility import AnchoredWorkload, approving_sites, eligible_nodes, find_workload
 from veil.store.organisations import organisations_for
 from veil.store.rows import NodeRow
 from veil.types import GIVEN, ObjectId, PeerId
@@ -36,20 +36,25 @@ def has_company(view: ClusterView, object_id: ObjectId, envelope: Envelope) -> b
         return True
     strangers = strangers_of(view, object_id)
     unselective = structs.replace(envelope, node_selector={}, node_affinity=(), runtime_class="", vouched_labels=False)
-    chosen, askable = strangers & eligible(view, envelope), strangers & eligible(view, unselective, of_any_organisation=True)
+    chosen, askable = (
+        strangers & eligible_nodes(view, envelope),
+        strangers & eligible_nodes(view, unselective, of_any_organisation=True),
+    )
     return _are_enough(chosen, askable, relatives_of(view, object_id), view.policy().min_candidates)
 
 
-def keeps_company(view: ClusterView, found: Anchored, asked: Iterable[PeerId], certain: Collection[PeerId], *, most: int) -> bool:
-    """True if the round still asks strangers together, whichever are left out: none, or the cluster's number of them.
+def keeps_company(
+    view: ClusterView, workload: AnchoredWorkload, asked: Iterable[PeerId], certain: Collection[PeerId], *, most: int
+) -> bool:
+    """True if the round, after its exclusions, asks no strangers or at least the policy's ``min_candidates``.
 
-    Or all that can be asked, up to ``most``: those that the workload selects but for the ``certain`` ones, which are left out by
-    their own doing. The asker knows already what these would say.
+    Fewer are enough if the circuit has only ``most`` places, or if no more can be asked. The ``certain`` nodes do not count as
+    askable: they are left out by their own doing, so the asker knows their answer.
     """
-    strangers = strangers_of(view, found.object_id)
+    strangers = strangers_of(view, workload.object_id)
     chosen = strangers.intersection(asked)
-    askable = (strangers & eligible(view, found.envelope)) - set(certain)
-    return _are_enough(chosen, askable, relatives_of(view, found.object_id), min(view.policy().min_candidates, most))
+    askable = (strangers & eligible_nodes(view, workload.envelope)) - set(certain)
+    return _are_enough(chosen, askable, relatives_of(view, workload.object_id), min(view.policy().min_candidates, most))
 
 
 def most_answer(view: ClusterView, object_id: ObjectId, asked: Iterable[PeerId], answered: Collection[PeerId]) -> bool:
@@ -59,8 +64,12 @@ def most_answer(view: ClusterView, object_id: ObjectId, asked: Iterable[PeerId],
     """
     strangers = (strangers_of(view, object_id) - relatives_of(view, object_id)).intersection(asked)
     silent = Counter(row.organisation for row in view.nodes() if row.peer in strangers and row.peer not in answered)
-    heard = len(strangers.intersection(answered))
-    return heard == 0 or heard >= view.policy().min_candidates or heard > silent.total() - max(silent.values(), default=0)
+    answer_count = len(strangers.intersection(answered))
+    return (
+        answer_count == 0
+        or answer_count >= view.policy().min_candidates
+        or answer_count > silent.total() - max(silent.values(), default=0)
+    )
 
 
 def _are_enough(chosen: set[PeerId], askable: set[PeerId], relatives: set[PeerId], least: int) -> bool:
@@ -80,8 +89,8 @@ def strangers_of(view: ClusterView, object_id: ObjectId) -> set[PeerId]:
     asker = view.asker(object_id)
     if asker.free:
         return set()
-    found = anchored(view, object_id)
-    sites = approving(view, found.envelope) if found is not None else set()
+    workload = find_workload(view, object_id)
+    sites = approving_sites(view, workload.envelope) if workload is not None else set()
     rows = view.nodes()
     closed = rows.derived(
         ("strangers", asker.accounts), lambda: frozenset(row.peer for row in rows if not _is_open_to(row, asker))
@@ -94,9 +103,9 @@ def may_be_asked_alone(view: ClusterView, object_id: ObjectId, peer: PeerId) -> 
     return peer not in strangers_of(view, object_id)
 
 
-def permissions_of(view: ClusterView, found: Anchored, peers: Iterable[PeerId]) -> frozenset[tuple[object, ...]]:
+def permissions_of(view: ClusterView, workload: AnchoredWorkload, peers: Iterable[PeerId]) -> frozenset[tuple[object, ...]]:
     """Returns each of ``peers`` with what it publicly permits the workload: to leave data, and to use parts of its machine."""
-    closed = strangers_of(view, found.object_id) if found.envelope.steering.leaves_data else set()
+    closed = strangers_of(view, workload.object_id) if workload.envelope.steering.leaves_data else set()
     rows, permissions = view.nodes().by_peer, set[tuple[object, ...]]()
     for peer in peers:
         offers = info.offers if (info := rows[peer].info) is not None else NodeOffers()
@@ -105,7 +114,7 @@ def permissions_of(view: ClusterView, found: Anchored, peers: Iterable[PeerId]) 
 
 
 def _is_open_to(row: NodeRow, asker: Asker) -> bool:
-    """True if it belongs to the asker, or says that it may be asked."""
-    said = row.info.all_labels if row.info is not None else {}
-    leave = (LEAVE_LABEL, *(f"{LEAVE_LABEL}.{account}" for account in asker.accounts))
-    return row.confirmed_operator in asker.accounts or any(said.get(label) == GIVEN for label in leave)
+    """True if the node belongs to the asker, or its labels permit the asker to ask it alone."""
+    labels = row.info.all_labels if row.info is not None else {}
+    permitting = (LEAVE_LABEL, *(f"{LEAVE_LABEL}.{account}" for account in asker.accounts))
+    return row.confirmed_operator in asker.accounts or any(labels.get(label) == GIVEN for label in permitting)

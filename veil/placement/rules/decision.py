@@ -52,22 +52,25 @@ def shown_max(replicas: int) -> int:
 
 
 def possible_checkers(
-    epoch: KeyEpoch, members: Collection[int], cannot: Callable[[PeerId, int], bool] = lambda peer, epoch: False
+    epoch: KeyEpoch, members: Collection[int], cannot_check: Callable[[PeerId, int], bool] = lambda peer, epoch: False
 ) -> list[PeerId]:
-    """Returns the committee members that could check what ``members`` (1-based) decrypt: all others but those that ``cannot``.
+    """Returns the committee members that could check what ``members`` (1-based) decrypt: all others but those that
+    ``cannot_check``.
 
-    As many members as decrypt open to whatever one of them likes. Only one member more shows a wrong partial.
+    With only a threshold of members, any one of them can choose the result. It takes one member more to detect a wrong partial.
     """
     others = [PeerId(peer) for index, peer in enumerate(epoch.committee, start=1) if index not in members]
-    return [peer for peer in others if not cannot(peer, epoch.epoch)]
+    return [peer for peer in others if not cannot_check(peer, epoch.epoch)]
 
 
-def require_checked(epoch: KeyEpoch, opened: Opened, members: Collection[int], cannot: Callable[[PeerId, int], bool]) -> None:
+def require_checked(
+    epoch: KeyEpoch, opened: Opened, members: Collection[int], cannot_check: Callable[[PeerId, int], bool]
+) -> None:
     """Raises Untrusted for an unchecked decision of ``members``, unless no other member can check it as this node sees it.
 
     The node that shows a decision chooses whose partials it shows.
     """
-    if not opened.checked and possible_checkers(epoch, members, cannot):
+    if not opened.checked and possible_checkers(epoch, members, cannot_check):
         raise Untrusted("the decision is unchecked, although a live committee member could check it")
 
 
@@ -75,35 +78,35 @@ def check_choice(
     cluster: ClusterId,
     parts: EpochParts,
     opened: Open,
-    said: Choice,
-    cannot: Callable[[PeerId, int], bool] = lambda peer, epoch: False,
+    choice: Choice,
+    cannot_check: Callable[[PeerId, int], bool] = lambda peer, epoch: False,
 ) -> None:
-    """Checks that the partials open to a decision that names ``said.winner`` at ``said.place``.
+    """Checks that the partials open to a decision that names ``choice.winner`` at ``choice.place``.
 
     They must be those of enough committee members, for exactly this opening and these inputs. Raises Untrusted, or
     FheUnavailable.
     """
     if parts.key_epoch.seals_marks:
         raise Untrusted("the round's key epoch seals its marks: a whole result proves nothing")
-    evaluation = sha256(said.result)
-    transcript = transcript_root(said.open, said.inputs, evaluation)
+    evaluation = sha256(choice.result)
+    transcript = transcript_root(choice.open, choice.inputs, evaluation)
     committee = parts.key_epoch.committee
     shares: dict[int, bytes] = {}
     members: tuple[int, ...] = ()
-    for signed in said.partials:
+    for signed in choice.partials:
         partial = open_signed(signed, cluster, Partial)
         members = members or partial.members
-        named = (partial.round, partial.evaluation, partial.transcript, partial.members)
-        if named != (opened.round, evaluation, transcript, members):
+        actual = (partial.round, partial.evaluation, partial.transcript, partial.members)
+        if actual != (opened.round, evaluation, transcript, members):
             raise Untrusted("a partial belongs to another round, transcript or set")
         if partial.member > len(committee) or committee[partial.member - 1] != signed.signer:
             raise Untrusted("a partial is not signed by its member")
         shares[partial.member] = partial.partial
     if not set(shares) <= set(members) or len(shares) < parts.key_epoch.threshold:
         raise Untrusted("the partials do not come from enough members of one quorum")
-    places, ciphertexts = read_result(opened, said.result)
-    decided = parts.combiner.open(ciphertexts, members, shares)
-    require_checked(parts.key_epoch, decided, shares, cannot)
-    order = candidates_in_order(parts.key_epoch, opened, places, decided.bits)[: shown_max(len(opened.replicas))]
-    if said.place >= len(order) or order[said.place] != said.winner:
+    places, ciphertexts = read_result(opened, choice.result)
+    decision = parts.combiner.open(ciphertexts, members, shares)
+    require_checked(parts.key_epoch, decision, shares, cannot_check)
+    order = candidates_in_order(parts.key_epoch, opened, places, decision.bits)[: shown_max(len(opened.replicas))]
+    if choice.place >= len(order) or order[choice.place] != choice.winner:
         raise Untrusted("the decision does not name that node at that place")

@@ -4,8 +4,9 @@
 draw is the next slice of it, so a search comes to an end. A coordinator goes on to the next draw after a decision that left
 replicas; members know from their journals how many there were. Below the least version 0.8.0 each draw has an order of its own.
 
-*Who is first* follows from the telemetry itself. Candidates commit to it before anybody sees it, so nobody knows the order while
-it can still be changed. Members put it before the result that they sign: a node that is shown a decision reads it there.
+*Who is first* follows from the telemetry itself. Candidates commit to it before any other node sees it, so no node knows the
+order while it can still be changed. Members put it before the result that they sign: a node that is shown a decision reads it
+there.
 """
 
 import hashlib
@@ -16,7 +17,7 @@ from dataclasses import dataclass
 from veil.errors import CiphertextInvalid
 from veil.placement.ports import ClusterView
 from veil.placement.rules.company import relatives_of, strangers_of
-from veil.placement.rules.eligibility import Anchored
+from veil.placement.rules.eligibility import AnchoredWorkload
 from veil.store.terms import TERM_S
 from veil.types import Digest, PeerId, Term
 from veil.wire import compatibility
@@ -48,7 +49,9 @@ def places_max(epoch: KeyEpoch, profile: Profile) -> int:
 
     Company is judged by this number. The round's own circuit is as small as its exclusions make it.
     """
-    return max((one.candidates for one in epoch.circuits if (one.profile, one.shape) == (profile, "choose")), default=0)
+    return max(
+        (circuit.candidates for circuit in epoch.circuits if (circuit.profile, circuit.shape) == (profile, "choose")), default=0
+    )
 
 
 def are_sliced(view: ClusterView) -> bool:
@@ -61,7 +64,7 @@ class CandidateDraws:
     """Holds the draws for some replicas of a workload among the nodes ``able``, for a circuit of so many ``places``."""
 
     view: ClusterView
-    found: Anchored
+    workload: AnchoredWorkload
     term: Term
     able: Collection[PeerId]
     places: int
@@ -87,37 +90,42 @@ class CandidateDraws:
         order = self._order(0)
         if len(order) <= self.places:
             return [tuple(order)]
-        relatives = relatives_of(self.view, self.found.object_id)
+        relatives = relatives_of(self.view, self.workload.object_id)
         strangers = self._strangers(order)
         company = [peer for peer in strangers if peer not in relatives] or strangers
         spare = self.places - min(self.view.policy().min_candidates, self.places, len(company))
-        known = self.with_data()[:spare]
-        spare, width, taken = spare - len(known), self.places - len(known), {*company, *known}
+        data_nodes = self.with_data()[:spare]
+        spare, width, taken = spare - len(data_nodes), self.places - len(data_nodes), {*company, *data_nodes}
         others = [peer for peer in order if peer not in taken] if spare else []
         count = max(1, math.ceil((len(company) + len(others)) / max(1, width)), math.ceil(len(others) / max(1, spare)))
         ranks, slices, begin = {peer: rank for rank, peer in enumerate(order)}, [], 0
         for number in range(count):
-            own = others[number * len(others) // count : (number + 1) * len(others) // count]
-            size = min(len(company), width - len(own))
-            due = [*known, *own, *(company[(begin + step) % len(company)] for step in range(size)), *others[: self.places]]
-            slices.append(tuple(sorted(list(dict.fromkeys(due))[: self.places], key=ranks.__getitem__)))
+            share = others[number * len(others) // count : (number + 1) * len(others) // count]
+            size = min(len(company), width - len(share))
+            preferred = [
+                *data_nodes,
+                *share,
+                *(company[(begin + step) % len(company)] for step in range(size)),
+                *others[: self.places],
+            ]
+            slices.append(tuple(sorted(list(dict.fromkeys(preferred))[: self.places], key=ranks.__getitem__)))
             begin += size
         return slices
 
     def with_data(self) -> list[PeerId]:
         """Returns the nodes that have the replicas' data. An owner writes that itself, so it can name no stranger here."""
-        places = [place for replica in self.replicas if (place := self.found.envelope.steering.place(replica))]
-        allowed = sorted(set(self.able) - strangers_of(self.view, self.found.object_id)) if places else []
+        places = [place for replica in self.replicas if (place := self.workload.envelope.steering.place(replica))]
+        allowed = sorted(set(self.able) - strangers_of(self.view, self.workload.object_id)) if places else []
         return list(dict.fromkeys(peer for place in places for peer in allowed if is_at(place, peer)))
 
     def _order(self, number: int) -> list[PeerId]:
-        seeds = b"".join(hashlib.sha256(seed).digest() for seed in (self.view.term_seed(self.term), self.found.seed))
-        prefix = b"veil/draw.1" + seeds + self.found.object_id + number.to_bytes(8, "big")
+        seeds = b"".join(hashlib.sha256(seed).digest() for seed in (self.view.term_seed(self.term), self.workload.seed))
+        prefix = b"veil/draw.1" + seeds + self.workload.object_id + number.to_bytes(8, "big")
         return sorted(self.able, key=lambda peer: hashlib.sha256(prefix + peer).digest())
 
     def _strangers(self, order: Sequence[PeerId]) -> list[PeerId]:
         """Returns the strangers in ``order``, those of other organisations first."""
-        strangers, relatives = strangers_of(self.view, self.found.object_id), relatives_of(self.view, self.found.object_id)
+        strangers, relatives = strangers_of(self.view, self.workload.object_id), relatives_of(self.view, self.workload.object_id)
         return sorted((peer for peer in order if peer in strangers), key=relatives.__contains__)
 
 
@@ -127,9 +135,9 @@ def _first(order: Sequence[PeerId], preferred: Sequence[PeerId], count: int) -> 
     return tuple(peer for peer in order if peer in asked)
 
 
-def is_any_draw_allowed(view: ClusterView, found: Anchored) -> bool:
+def is_any_draw_allowed(view: ClusterView, workload: AnchoredWorkload) -> bool:
     """True if the workload is for every node: all are asked anyway, so its coordinator goes straight to those that lack it."""
-    return found.envelope.steering.every_node and are_sliced(view)
+    return workload.envelope.steering.every_node and are_sliced(view)
 
 
 @dataclass(frozen=True, slots=True)

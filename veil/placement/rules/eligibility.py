@@ -30,7 +30,7 @@ DEMAND = KINDS["Demand"]
 
 
 @dataclass(frozen=True, slots=True)
-class Anchored:
+class AnchoredWorkload:
     """Holds a workload as the chain has it now.
 
     ``envelope`` is the newest, with the replicas that are wanted now. ``generation`` is the one in which its template last
@@ -45,7 +45,7 @@ class Anchored:
     seed: bytes
 
 
-def anchored(view: ClusterView, object_id: ObjectId) -> Anchored | None:
+def find_workload(view: ClusterView, object_id: ObjectId) -> AnchoredWorkload | None:
     """Returns the workload as the chain has it; None if there is none, it is being deleted, or its envelope cannot be read."""
     row = view.object(WORKLOAD, object_id)
     if row is None or row.deleting:
@@ -54,68 +54,72 @@ def anchored(view: ClusterView, object_id: ObjectId) -> Anchored | None:
         envelope = view.with_annex(read_envelope(row.envelope))
     except WireInvalid:
         return None
-    return Anchored(object_id, envelope, row.template_generation, row.owner, row.template_block, row.template_block_hash)
+    return AnchoredWorkload(object_id, envelope, row.template_generation, row.owner, row.template_block, row.template_block_hash)
 
 
 def runs_once(view: ClusterView, object_id: ObjectId) -> bool:
     """True if a replica of the workload that may have begun gets no second node."""
-    found = anchored(view, object_id)
-    return found is not None and found.envelope.steering.once
+    workload = find_workload(view, object_id)
+    return workload is not None and workload.envelope.steering.once
 
 
-def anchored_demand(view: ClusterView, object_id: ObjectId, epoch: int) -> DemandEnvelope | None:
+def find_demand(view: ClusterView, object_id: ObjectId, epoch: int) -> DemandEnvelope | None:
     """Returns the demand that the chain holds of a workload in ``epoch``; None when there is none."""
     row = view.object(DEMAND, demand_id(object_id, epoch))
     demand = demand_in(row) if row is not None and not row.deleting else None
     return demand if demand is not None and (demand.object_id, demand.epoch) == (object_id, epoch) else None
 
 
-def anchored_in(view: ClusterView, object_id: ObjectId, epoch: int) -> Anchored | None:
-    """Returns what :func:`anchored` does, with an envelope that names the sealed parts for the committee of ``epoch``."""
-    found, demand = anchored(view, object_id), anchored_demand(view, object_id, epoch)
-    if found is None or demand is None or demand.resources != found.envelope.resources:
-        return found
-    resources, template = demand.shared_resources or found.envelope.resources, found.envelope.template
-    envelope = structs.replace(found.envelope, resources=resources, template=template and (demand.shared_template or template))
-    return replace(found, envelope=envelope)
+def find_workload_in_epoch(view: ClusterView, object_id: ObjectId, epoch: int) -> AnchoredWorkload | None:
+    """Returns what :func:`find_workload` does, with an envelope that names the sealed parts for the committee of ``epoch``."""
+    workload, demand = find_workload(view, object_id), find_demand(view, object_id, epoch)
+    if workload is None or demand is None or demand.resources != workload.envelope.resources:
+        return workload
+    resources, template = demand.shared_resources or workload.envelope.resources, workload.envelope.template
+    envelope = structs.replace(workload.envelope, resources=resources, template=template and (demand.shared_template or template))
+    return replace(workload, envelope=envelope)
 
 
-def eligible(view: ClusterView, envelope: Envelope, *, of_any_organisation: bool = False) -> set[PeerId]:
-    """Returns the nodes that a round may ask: the :func:`selected` ones that have approved the owner for all its datasets."""
-    nodes = selected(view, envelope, of_any_organisation=of_any_organisation)
-    return nodes & approving(view, envelope) if envelope.datasets else nodes
+def eligible_nodes(view: ClusterView, envelope: Envelope, *, of_any_organisation: bool = False) -> set[PeerId]:
+    """Returns the nodes that a round may ask: the selected ones that have approved the owner for all its datasets."""
+    nodes = selected_nodes(view, envelope, of_any_organisation=of_any_organisation)
+    return nodes & approving_sites(view, envelope) if envelope.datasets else nodes
 
 
-def approving(view: ClusterView, envelope: Envelope) -> set[PeerId]:
+def approving_sites(view: ClusterView, envelope: Envelope) -> set[PeerId]:
     """Returns the nodes that have approved the workload's owner for each of its datasets; none for a workload without any."""
     if not envelope.datasets:
         return set()
     accounts = view.asker(envelope.object_id).accounts
     offers = {row.peer: _offers(row, envelope) for row in view.nodes()}
-    return {peer for peer, found in offers.items() if all(one is not None and one.approves(accounts) for one in found)}
+    return {
+        peer
+        for peer, site_offers in offers.items()
+        if all(offer is not None and offer.approves(accounts) for offer in site_offers)
+    }
 
 
 def _offers(row: NodeRow, envelope: Envelope) -> list[DatasetOffer | None]:
     return [row.info.offers.dataset(digest) if row.info is not None else None for digest in envelope.datasets]
 
 
-def selected(view: ClusterView, envelope: Envelope, *, of_any_organisation: bool = False) -> set[PeerId]:
+def selected_nodes(view: ClusterView, envelope: Envelope, *, of_any_organisation: bool = False) -> set[PeerId]:
     """Returns the proven, Active nodes (not cordoned or marked down) with every selected label and only tolerated taints.
 
     Their labels also match the node affinity, and they have all of the workload's datasets. Where the workload asks for vouched
     labels, an administrator's word is needed for all labels that the node has. They belong to the organisations that may run it.
     """
-    named = () if of_any_organisation else organisations_for(view, envelope)
+    organisations = () if of_any_organisation else organisations_for(view, envelope)
     rows, labels, tolerations = view.nodes(), envelope.selected_labels, envelope.tolerations
 
     def select() -> Iterator[PeerId]:
         active = (row for row in rows if row.proven and row.status == ACTIVE and row.down_incarnation is None)
         fitting = (row for row in active if labels.items() <= row.labels.items() and row.taints.items() <= tolerations.items())
         matching = (row for row in fitting if matches(envelope.node_affinity, row.labels) and None not in _offers(row, envelope))
-        return (row.peer for row in matching if is_among(row, named) and (not envelope.vouched_labels or is_vouched(row)))
+        return (row.peer for row in matching if is_among(row, organisations) and (not envelope.vouched_labels or is_vouched(row)))
 
-    asked = (named, labels, tolerations, envelope.node_affinity, envelope.datasets, envelope.vouched_labels)
-    return set(rows.derived(("selected", repr(asked)), lambda: frozenset(select())))
+    criteria = (organisations, labels, tolerations, envelope.node_affinity, envelope.datasets, envelope.vouched_labels)
+    return set(rows.derived(("selected", repr(criteria)), lambda: frozenset(select())))
 
 
 def is_vouched(row: NodeRow) -> bool:
@@ -144,10 +148,10 @@ def choose_circuit(epoch: KeyEpoch, profile: Profile, *, candidates: int, replic
     if epoch.seals_marks:
         marking = _marking_circuits(epoch, profile, candidates)
         return marking[max(step for step in marking if step <= marks)] if marking else None
-    able = [circuit for circuit in epoch.circuits if circuit.profile == profile]
-    ordering = [circuit for circuit in able if circuit.shape != "choose"]
-    able = ordering if replicas > 1 and ordering else [circuit for circuit in able if circuit.shape == "choose"]
-    return _smallest(able, candidates)
+    circuits = [circuit for circuit in epoch.circuits if circuit.profile == profile]
+    ordering = [circuit for circuit in circuits if circuit.shape != "choose"]
+    circuits = ordering if replicas > 1 and ordering else [circuit for circuit in circuits if circuit.shape == "choose"]
+    return _smallest(circuits, candidates)
 
 
 def mark_steps(epoch: KeyEpoch, profile: Profile, candidates: int) -> list[int]:
@@ -166,15 +170,17 @@ def _marking_circuits(epoch: KeyEpoch, profile: Profile, candidates: int) -> dic
     All have one size, so the number of marks has no influence on which nodes are drawn. Of several that mark every fitting
     candidate, the one for all that fit is the cheapest.
     """
-    choosing = _smallest([one for one in epoch.circuits if (one.profile, one.shape) == (profile, "choose")], candidates)
+    choosing = _smallest(
+        [circuit for circuit in epoch.circuits if (circuit.profile, circuit.shape) == (profile, "choose")], candidates
+    )
     if choosing is None:
         return {}
-    tops = [one for one in epoch.circuits if (one.shape, one.candidates) == ("top", choosing.candidates)]
+    tops = [circuit for circuit in epoch.circuits if (circuit.shape, circuit.candidates) == ("top", choosing.candidates)]
     return {marks_asked(top, candidates): top for top in sorted(tops, key=lambda top: top.marks)} | {1: choosing}
 
 
-def _smallest(able: Collection[CircuitInfo], candidates: int) -> CircuitInfo | None:
-    by_size = sorted(able, key=lambda circuit: (circuit.candidates, circuit.name))
+def _smallest(circuits: Collection[CircuitInfo], candidates: int) -> CircuitInfo | None:
+    by_size = sorted(circuits, key=lambda circuit: (circuit.candidates, circuit.name))
     return next((circuit for circuit in by_size if circuit.candidates >= candidates), by_size[-1] if by_size else None)
 
 

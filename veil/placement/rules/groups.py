@@ -1,7 +1,7 @@
 """Says which workloads are placed as a group, and how many replicas a group has."""
 
 from veil.placement.ports import ClusterView
-from veil.placement.rules.eligibility import Anchored, anchored
+from veil.placement.rules.eligibility import AnchoredWorkload, find_workload
 from veil.types import ObjectId
 from veil.wire.objects import Envelope
 
@@ -17,13 +17,13 @@ def group_size(envelope: Envelope) -> int:
     return min(envelope.replicas, parallelism) if parallelism and not envelope.trial else envelope.replicas
 
 
-def places_with(found: Anchored, replica: int) -> tuple[object, ...]:
+def places_with(workload: AnchoredWorkload, replica: int) -> tuple[object, ...]:
     """Returns where the data is that decides whether the replica can start: in a group, that of all replicas."""
-    steering = found.envelope.steering
-    return (steering.places, steering.places_in_annex) if is_group(found.envelope) else (steering.place(replica),)
+    steering = workload.envelope.steering
+    return (steering.places, steering.places_in_annex) if is_group(workload.envelope) else (steering.place(replica),)
 
 
 def is_trial(view: ClusterView, object_id: ObjectId) -> bool:
-    """True if the chain has the workload as a question, of which nothing is ever bound."""
-    found = anchored(view, object_id)
-    return found is not None and found.envelope.trial
+    """True if the workload is a trial, which only counts places and is never bound."""
+    workload = find_workload(view, object_id)
+    return workload is not None and workload.envelope.trial

@@ -55,8 +55,8 @@ def read_part(cluster: ClusterId, epoch: KeyEpoch, signed: Signed) -> tuple[Mark
 
 def read_parts(cluster: ClusterId, epoch: KeyEpoch, parts: Sequence[Signed]) -> tuple[MarkName, dict[int, bytes]]:
     """Returns the mark that all ``parts`` belong to, and their partials by member. Raises Untrusted."""
-    read = [read_part(cluster, epoch, signed) for signed in parts]
-    names, partials = {name for name, _ in read}, {part.member: part.partial for _, part in read}
+    decoded = [read_part(cluster, epoch, signed) for signed in parts]
+    names, partials = {name for name, _ in decoded}, {part.member: part.partial for _, part in decoded}
     if len(names) != 1 or len(partials) != len(parts):
         raise Untrusted("the parts are repeated, or belong to different rounds, quorums or candidates")
     return names.pop(), partials
@@ -72,34 +72,34 @@ def is_marked(opened: Opened) -> bool:
 
 
 def check_mark(
-    cluster: ClusterId, parts: EpochParts, opened: Open, said: MarkKeyRequest | MarkCountersign, cannot: CannotCheck
+    cluster: ClusterId, parts: EpochParts, opened: Open, claim: MarkKeyRequest | MarkCountersign, cannot_check: CannotCheck
 ) -> tuple[Opened, tuple[int, ...]]:
-    """Checks that the parts open to a mark of ``said.winner``, for exactly this opening and these inputs.
+    """Checks that the parts open to a mark of ``claim.winner``, for exactly this opening and these inputs.
 
     Returns what they open to, and the members whose parts are right. Raises Untrusted, or FheUnavailable.
     """
     if not parts.key_epoch.seals_marks:
         raise Untrusted("the round's key epoch does not seal its marks")
-    name, partials = read_parts(cluster, parts.key_epoch, said.parts)
-    expected = (opened.round, said.evaluation, transcript_of(said), said.winner)
-    if (name.round, name.evaluation, name.transcript, name.candidate) != expected or said.winner not in opened.candidates:
+    name, partials = read_parts(cluster, parts.key_epoch, claim.parts)
+    expected = (opened.round, claim.evaluation, transcript_of(claim), claim.winner)
+    if (name.round, name.evaluation, name.transcript, name.candidate) != expected or claim.winner not in opened.candidates:
         raise Untrusted("the mark belongs to another round, transcript or node")
     mark = open_mark(parts, name, partials)
-    require_checked(parts.key_epoch, mark, partials, cannot)
+    require_checked(parts.key_epoch, mark, partials, cannot_check)
     if not is_marked(mark):
         raise Untrusted("the decision does not mark that node")
     return mark, tuple(member for member in sorted(partials) if member not in mark.liars)
 
 
-def check_claim(cluster: ClusterId, parts: EpochParts, opened: Open, said: Claim, cannot: CannotCheck) -> None:
+def check_claim(cluster: ClusterId, parts: EpochParts, opened: Open, claim: Claim, cannot_check: CannotCheck) -> None:
     """Checks a proof of either form; each counts only in its own kind of epoch. Raises Untrusted, or FheUnavailable."""
-    if isinstance(said, MarkKeyRequest | MarkCountersign):
-        check_mark(cluster, parts, opened, said, cannot)
+    if isinstance(claim, MarkKeyRequest | MarkCountersign):
+        check_mark(cluster, parts, opened, claim, cannot_check)
     else:
-        check_choice(cluster, parts, opened, said, cannot)
+        check_choice(cluster, parts, opened, claim, cannot_check)
 
 
-def transcript_of(said: Claim) -> Digest:
+def transcript_of(claim: Claim) -> Digest:
     """Returns the transcript that the leaves of the claimed decision name."""
-    evaluation = Digest(said.evaluation) if isinstance(said, MarkKeyRequest | MarkCountersign) else sha256(said.result)
-    return transcript_root(said.open, said.inputs, evaluation)
+    evaluation = Digest(claim.evaluation) if isinstance(claim, MarkKeyRequest | MarkCountersign) else sha256(claim.result)
+    return transcript_root(claim.open, claim.inputs, evaluation)

@@ -7,18 +7,18 @@ The coordinator reports ``ScaledDown`` when such a replica loses or has to leave
 replicas have a node.
 """
 
-from veil.placement.rules.eligibility import Anchored
+from veil.placement.rules.eligibility import AnchoredWorkload
 from veil.placement.rules.groups import is_group
 from veil.types import ReplicaKey
 
 
-def is_above(found: Anchored, key: ReplicaKey) -> bool:
+def is_above(workload: AnchoredWorkload, key: ReplicaKey) -> bool:
     """True if the replica has the present template, and a number that cannot be placed."""
-    return key[:2] == (found.object_id, found.generation) and key.replica >= found.envelope.replicas
+    return key[:2] == (workload.object_id, workload.generation) and key.replica >= workload.envelope.replicas
 
 
-def may_stay_above(found: Anchored) -> bool:
+def may_stay_above(workload: AnchoredWorkload) -> bool:
     """True if the workload wants replicas, and their numbers mean nothing to it."""
-    envelope, steering = found.envelope, found.envelope.steering
+    envelope, steering = workload.envelope, workload.envelope.steering
     by_number = steering.ordered or steering.parallelism is not None or is_group(envelope)
     return envelope.replicas > 0 and not by_number

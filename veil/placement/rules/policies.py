@@ -27,10 +27,10 @@ TURN_HALF_LIFE_S = 600.0
 """After this long a node that was given a replica is half as far back in its priority's queue, for that replica's owner."""
 
 COST_MAX = 1000
-"""The cost at which nodes are not told apart any more; in whatever unit the cluster's members have agreed on."""
+"""The cost from which all nodes score alike, in whatever unit the cluster's members have agreed on."""
 
 LATENCY_MAX_MS = 500.0
-"""The latency at which nodes are not told apart any more."""
+"""The latency from which all nodes score alike."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -150,32 +150,32 @@ def manner_of(envelope: Envelope) -> Manner:
     return SPREAD if envelope.apart else _MANNERS.get(envelope.policy, FILL)
 
 
-def forbids(envelope: Envelope, traits: Traits, standing: CandidateState) -> bool:
+def forbids(envelope: Envelope, traits: Traits, state: CandidateState) -> bool:
     """True if this node may not take one more replica of that workload, whatever room it has. Asked again at each offer."""
-    if standing.closed or (envelope.anti_affinity and standing.holds_same):
+    if state.closed or (envelope.anti_affinity and state.holds_same):
         return True
-    if traits.owners and standing.owner not in traits.owners:
+    if traits.owners and state.owner not in traits.owners:
         return True
-    return traits.quota > 0 and standing.held_of_owner >= traits.quota
+    return traits.quota > 0 and state.held_of_owner >= traits.quota
 
 
-def score(envelope: Envelope, traits: Traits, standing: CandidateState) -> float | None:
+def score(envelope: Envelope, traits: Traits, state: CandidateState) -> float | None:
     """Returns 0 (wanted most) up to NEVER; None for best-fit, which depends on what is asked, and no candidate knows that.
 
     An unknown policy is NEVER: this node cannot say what it would mean. Where replicas are spread, a node that had its turn
     steps back to the last level, so that the next decision marks the others.
     """
-    if forbids(envelope, traits, standing):
+    if forbids(envelope, traits, state):
         return NEVER
-    if standing.had_turn and manner_of(envelope).spread:
+    if state.had_turn and manner_of(envelope).spread:
         return _LAST
     match envelope.policy:
         case "BinPack":
             return None
         case "Spread":
-            value = 1.0 - standing.left_over
+            value = 1.0 - state.left_over
         case "PriorityRoundRobin":
-            value = (traits.priority + 2.0 ** (-standing.since_last_s / TURN_HALF_LIFE_S)) / PRIORITIES
+            value = (traits.priority + 2.0 ** (-state.since_last_s / TURN_HALF_LIFE_S)) / PRIORITIES
         case "LowestCost":
             value = math.sqrt(traits.cost / COST_MAX)
         case "LowestLatency":

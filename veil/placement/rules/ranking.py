@@ -1,9 +1,9 @@
 """Ranks a shard's coordinators in a term, by rendezvous hashing over the term's members: alike for every reader of the chain.
 
-The seed and the members are those of the last block before the term, so that nobody can choose them once the term runs and
-no view of who is alive comes in: liveness only lets the next rank act. In a cluster that is younger than a term there is no
-such block yet; then the peers that are Active now are ranked, and any of them may append (readers then agree on what counts,
-which matters more than who acts).
+The seed and the members are those of the last block before the term, so that no node can choose them once the term runs and no
+view of who is alive comes in: liveness only lets the next rank act. In a cluster that is younger than a term there is no such
+block yet; then the peers that are Active now are ranked, and any of them may append (readers then agree on what counts, which
+matters more than who acts).
 
 While the chain stands no term ends, and a leaf needs coordinators of two organisations. So with a channel on standby, *reserves*
 then follow the first ranks, until three organisations have one. They sign and stand in, but their appends never count.
@@ -45,8 +45,8 @@ class Ranking:
         self._view = view
         self._cluster = cluster
         self._coordinators: dict[tuple[Shard, Term], tuple[tuple[PeerId, ...], bytes, tuple[PeerId, ...]]] = {}
-        """The members, the seed, and the coordinators that follow from them. Each renewal asks, and :func:`order` has to hash all
-        members to find its answer."""
+        """A cache of each term's members, seed and coordinators, because every renewal asks and :func:`order` hashes all members.
+        """
 
     def term(self) -> Term:
         """Returns the term of the newest block here."""
@@ -78,12 +78,12 @@ class Ranking:
 
     def _first_ranks(self, shard: Shard, term: Term) -> tuple[PeerId, ...]:
         members, seed = self._view.term_members(term), self._view.term_seed(term)
-        known = self._coordinators.get((shard, term))
-        if known is None or not members or known[0] is not members or known[1] != seed:
+        cached = self._coordinators.get((shard, term))
+        if cached is None or not members or cached[0] is not members or cached[1] != seed:
             if len(self._coordinators) >= REMEMBERED:
                 self._coordinators.clear()
-            known = self._coordinators[shard, term] = (members, seed, self.ranks(shard, term)[:COORDINATORS])
-        return known[2]
+            cached = self._coordinators[shard, term] = (members, seed, self.ranks(shard, term)[:COORDINATORS])
+        return cached[2]
 
     def may_coordinate(self, peer: PeerId, shard: Shard, term: Term) -> bool:
         """True if ``peer`` may open rounds of ``shard`` in ``term``, which is this node's own or one beside it."""
@@ -111,9 +111,9 @@ class Ranking:
 
     def counts(self, row: LogRow) -> bool:
         """True if an append counts: its sender operated one of the coordinators of the shard in the term of its block then."""
-        known = self._view.nodes().by_peer
-        peers = self._first_ranks(Shard(row.shard), row.term) if self._view.term_members(row.term) else known
-        return any((node := known.get(peer)) is not None and node.proven and node.is_of(row.sender, row.block) for peer in peers)
+        nodes = self._view.nodes().by_peer
+        peers = self._first_ranks(Shard(row.shard), row.term) if self._view.term_members(row.term) else nodes
+        return any((node := nodes.get(peer)) is not None and node.proven and node.is_of(row.sender, row.block) for peer in peers)
 
     def _active(self) -> tuple[PeerId, ...]:
         rows = self._view.nodes()

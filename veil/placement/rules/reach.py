@@ -20,14 +20,14 @@ class RoundReach(Enum):
     OWN = reasons.NOT_OWN
     """The nodes of the namespace's owner."""
     PERMITTED = reasons.NOT_PERMITTED
-    """Those, and the nodes that have a share or have given permission."""
+    """The owner's nodes, and the nodes that have a share or have given permission."""
     ALL = ""
 
 
 NARROW = {reach.value: reach for reach in (RoundReach.OWN, RoundReach.PERMITTED)}
 
 
-def beyond(view: ClusterView, workload: ObjectId, reach: RoundReach) -> set[PeerId]:
+def nodes_beyond(view: ClusterView, workload: ObjectId, reach: RoundReach) -> set[PeerId]:
     """Returns the nodes that a round of this reach leaves out."""
     if reach is RoundReach.OWN:
         accounts = view.asker(workload).accounts
@@ -38,7 +38,7 @@ def beyond(view: ClusterView, workload: ObjectId, reach: RoundReach) -> set[Peer
 def out_of_reach(view: ClusterView, workload: ObjectId, exclusions: Collection[Exclusion]) -> set[PeerId]:
     """Returns the nodes that some of ``exclusions`` stand for."""
     reaches = {NARROW[exclusion.reason] for exclusion in exclusions if exclusion.reason in NARROW}
-    return {peer for reach in reaches for peer in beyond(view, workload, reach)}
+    return {peer for reach in reaches for peer in nodes_beyond(view, workload, reach)}
 
 
 def has_share(view: ClusterView, peer: PeerId) -> bool:

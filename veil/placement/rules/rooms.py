@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 
 from veil.placement.local import Local
 from veil.placement.ports import CapacityPort
-from veil.placement.rules.eligibility import anchored
+from veil.placement.rules.eligibility import find_workload
 from veil.placement.rules.policies import OWNER, LentShare
 from veil.placement.rules.reach import has_share
 from veil.types import NOTHING, Figures, NamespaceId, ObjectId, ReplicaKey, namespace_of, together
@@ -28,7 +28,7 @@ class Room:
     """True if there are as many replicas as there may be."""
 
 
-_Held = list[tuple[str, Figures]]
+_Promises = list[tuple[str, Figures]]
 """The borrower and the size of each promise."""
 
 
@@ -39,29 +39,31 @@ class Rooms:
         self.local = local
         self._capacity = capacity
         self._borrowers: dict[NamespaceId, str] = {}
-        """Whose each namespace with a promise was when the chain last said so. Replicas outlive their namespace for a moment."""
+        """The last known borrower of each namespace that has a promise. Replicas outlive their namespace for a moment."""
 
-    def of(self, workload: ObjectId, *, besides: ReplicaKey | None = None) -> Room:
+    def of_workload(self, workload: ObjectId, *, besides: ReplicaKey | None = None) -> Room:
         """Returns the room for one more replica of ``workload``, as if the guest ``besides`` had no promise."""
         traits = self.local.traits
         share, borrower = traits.share(), traits.borrower(workload)
         if borrower == OWNER:
             return self.of_owner()
         share = share and self._without_data_of(workload, share)
-        room = self._free_for_guests(traits.withheld(workload)) if share is None else self._of_guests(share, self._held(besides))
+        room = (
+            self._free_for_guests(traits.withheld(workload)) if share is None else self._of_guests(share, self._promises(besides))
+        )
         if borrower is None:
-            return room if share is None else _closed(room)
+            return room if share is None else _as_closed(room)
         return replace(room, free=room.free.at_most(self._quota_left(borrower, besides) or room.free))
 
     def of_guests(self) -> Room:
         """Returns the room that all other organisations have together."""
         share = self.local.traits.share()
-        return self._free_for_guests(None) if share is None else self._of_guests(share, self._held())
+        return self._free_for_guests(None) if share is None else self._of_guests(share, self._promises())
 
     def of_owner(self) -> Room:
         """Returns the room of the node's own organisation."""
         share = self.local.traits.share()
-        return self._whatever_is_free(None) if share is None else self._of_owner(share, self._held())
+        return self._whatever_is_free(None) if share is None else self._of_owner(share, self._promises())
 
     def is_in_own_part(self, workload: ObjectId) -> bool:
         """True if the workload runs in the part of the machine that is not lent."""
@@ -69,7 +71,7 @@ class Rooms:
 
     def reserve(self, key: ReplicaKey, figures: Figures, ttl_s: float) -> bool:
         """Promises ``figures`` to a replica for ``ttl_s``. False if its room does not have them."""
-        share, room = self.local.traits.share(), self.of(key.object_id, besides=key)
+        share, room = self.local.traits.share(), self.of_workload(key.object_id, besides=key)
         quota = self._quota_left(self._borrower(key.object_id), key)
         if room.closed or (quota is not None and not figures.fits(quota)):
             return False
@@ -77,7 +79,7 @@ class Rooms:
             return self._capacity.reserve(key, figures, ttl_s, self.local.traits.withheld(key.object_id))
         if self.is_in_own_part(key.object_id):
             has_turn = not room.full or key in self._capacity.promised()
-            return has_turn and self._capacity.reserve(key, figures, ttl_s, _unused(share, self._held()))
+            return has_turn and self._capacity.reserve(key, figures, ttl_s, _unused_share(share, self._promises()))
         if room.full or not figures.fits(room.free):
             return False
         self._capacity.restore(key, figures, ttl_s)
@@ -89,20 +91,20 @@ class Rooms:
         The names of PersistentVolumeClaims are sealed in the template, so all unused ones of the namespace count as its own.
         """
         kept = {owner: size for owner, size in share.kept_bytes.items() if namespace_of(owner) == namespace_of(workload)}
-        stored = anchored(self.local.view, workload) if kept else None
+        stored = find_workload(self.local.view, workload) if kept else None
         if stored is None or not any(place and is_at(place, self.local.peer) for place in stored.envelope.steering.places):
             return share
         own_bytes = kept.get(workload, sum(kept.values()))
         return replace(share, disk_taken_bytes=max(0, share.disk_taken_bytes - own_bytes), is_disk_short=False)
 
-    def _of_guests(self, share: LentShare, held: _Held) -> Room:
-        free = _unused(share, held).without(replace(NOTHING, disk_bytes=share.disk_taken_bytes))
-        guests = sum(holder != OWNER for holder, _ in held)
+    def _of_guests(self, share: LentShare, promises: _Promises) -> Room:
+        free = _unused_share(share, promises).without(replace(NOTHING, disk_bytes=share.disk_taken_bytes))
+        guests = sum(holder != OWNER for holder, _ in promises)
         room = Room(total=share.size, free=free, full=share.instances_max > 0 and guests >= share.guests_max)
-        return _closed(room) if share.closed or share.is_disk_short or share.is_empty else room
+        return _as_closed(room) if share.closed or share.is_disk_short or share.is_empty else room
 
-    def _of_owner(self, share: LentShare, held: _Held) -> Room:
-        room, own = self._whatever_is_free(_unused(share, held)), sum(holder == OWNER for holder, _ in held)
+    def _of_owner(self, share: LentShare, promises: _Promises) -> Room:
+        room, own = self._whatever_is_free(_unused_share(share, promises)), sum(holder == OWNER for holder, _ in promises)
         is_full = share.instances_max > 0 and own >= share.instances_max - share.guests_max
         return replace(room, total=room.total.without(share.size), full=room.full or is_full)
 
@@ -111,30 +113,33 @@ class Rooms:
         return Room(total=capacity.total(), free=capacity.free().without(withheld), closed=capacity.closed, full=capacity.full)
 
     def _free_for_guests(self, withheld: Figures | None) -> Room:
-        """Is closed while the chain still says that this node has a share: so long, guests can ask it without a limit."""
+        """Returns the guests' room on a node without a share.
+
+        It is closed while the chain still says that the node has a share, because guests can then ask it without a limit.
+        """
         room = self._whatever_is_free(withheld)
-        return _closed(room) if has_share(self.local.view, self.local.peer) else room
+        return _as_closed(room) if has_share(self.local.view, self.local.peer) else room
 
     def _quota_left(self, borrower: str, besides: ReplicaKey | None) -> Figures | None:
         if (quota := self.local.traits.quota_of(borrower)) is None:
             return None
-        return quota.without(together(figures for holder, figures in self._held(besides) if holder == borrower))
+        return quota.without(together(figures for holder, figures in self._promises(besides) if holder == borrower))
 
-    def _held(self, besides: ReplicaKey | None = None) -> _Held:
+    def _promises(self, besides: ReplicaKey | None = None) -> _Promises:
         promised = self._capacity.promised()
         workloads = {namespace_of(key.object_id): key.object_id for key in promised}
         self._borrowers = {namespace: self._borrower(workload) for namespace, workload in workloads.items()}
         return [(self._borrowers[namespace_of(key.object_id)], figures) for key, figures in promised.items() if key != besides]
 
     def _borrower(self, workload: ObjectId) -> str:
-        """What may be the owner's counts as the owner's: among the guests it would show."""
+        """Returns a workload's organisation. In doubt that is OWNER, so that the owner's load never shows in the guests' room."""
         borrower = self.local.traits.borrower(workload)
         return self._borrowers.get(namespace_of(workload), OWNER) if borrower is None else borrower
 
 
-def _unused(share: LentShare, held: _Held) -> Figures:
-    return share.size.without(together(figures for holder, figures in held if holder != OWNER))
+def _unused_share(share: LentShare, promises: _Promises) -> Figures:
+    return share.size.without(together(figures for holder, figures in promises if holder != OWNER))
 
 
-def _closed(room: Room) -> Room:
+def _as_closed(room: Room) -> Room:
     return replace(room, free=NOTHING, closed=True)

@@ -29,9 +29,9 @@ class SigningTimes:
         self._settle_s = SETTLE_LEASES * lease_s
         self._stood_s = clock.monotonic_s()
         self.stands = False
-        """True if the chain stood at the last :meth:`look`."""
+        """True if the chain stood at the last :meth:`refresh`."""
 
-    def look(self) -> bool:
+    def refresh(self) -> bool:
         """Asks whether the chain stands, and returns True if that has changed."""
         stood, self.stands = self.stands, self._chain_stands()
         if stood or self.stands:

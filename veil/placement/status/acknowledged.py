@@ -12,22 +12,22 @@ class AcknowledgedRecords:
         self._at_s: dict[tuple[PeerId, int, bool], float] = {}
         self._sweep_s = 0.0
 
-    def entry_of(self, sent: SendStatus) -> StatusEntry:
+    def entry_of(self, effect: SendStatus) -> StatusEntry:
         """Returns the record's number if its receiver has the record, and else the record."""
-        return sent.record.number if _name_of(sent) in self._at_s else sent.record
+        return effect.record.number if _name_of(effect) in self._at_s else effect.record
 
-    def add(self, sent: SendStatus) -> None:
+    def add(self, effect: SendStatus) -> None:
         now, lease_s = self.local.now(), self.local.settings.lease_s
-        self._at_s[_name_of(sent)] = now
+        self._at_s[_name_of(effect)] = now
         if now >= self._sweep_s:
             self._sweep_s = now + lease_s
             self._at_s = {name: at_s for name, at_s in self._at_s.items() if now - at_s < lease_s}
 
-    def remove(self, sent: SendStatus) -> bool:
+    def remove(self, effect: SendStatus) -> bool:
         """True if the receiver had acknowledged the record before."""
-        return self._at_s.pop(_name_of(sent), None) is not None
+        return self._at_s.pop(_name_of(effect), None) is not None
 
 
-def _name_of(sent: SendStatus) -> tuple[PeerId, int, bool]:
-    """A coordinator that becomes a home node has the record, and lacks its details."""
-    return sent.peer, sent.record.number, sent.record.details is not None
+def _name_of(effect: SendStatus) -> tuple[PeerId, int, bool]:
+    """Returns the key of an acknowledgement. It includes the details, which a coordinator lacks when it becomes a home node."""
+    return effect.peer, effect.record.number, effect.record.details is not None

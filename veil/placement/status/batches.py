@@ -45,21 +45,21 @@ class StatusBatches:
         self._mesh.serve(STATUS, self._serve)
         self._older.start()
 
-    def add(self, sent: SendStatus) -> None:
+    def add(self, effect: SendStatus) -> None:
         """Queues a record, which goes out with all others for its receiver."""
-        self._batches.add(sent.peer, sent)
+        self._batches.add(effect.peer, effect)
 
     async def _send(self, peer: PeerId, queued: list[SendStatus]) -> None:
         local = self._roles.local
-        in_order = sorted(queued, key=lambda sent: sent.record.number)
-        due = list({topic_of(sent.record): sent for sent in in_order}.values())
+        in_order = sorted(queued, key=lambda effect: effect.record.number)
+        due = list({topic_of(effect.record): effect for effect in in_order}.values())
         try:
             if not local.peer_has(peer, compatibility.STATUS_RECORDS):
                 await self._send_signed(peer, due)
                 return
             while due:
                 entries = self._first_entries(due)
-                self._hear(due[: len(entries)], await self._ask(peer, entries))
+                self._handle_acks(due[: len(entries)], await self._ask(peer, entries))
                 due = due[len(entries) :]
         except VeilError as error:
             log.debug("status records were not answered: %s", error.message)
@@ -81,13 +81,13 @@ class StatusBatches:
         return decode(unpad(await self._mesh.request(peer, STATUS, batch, deadline_s=ANSWER_MAX_S)), StatusAcks).acks
 
     async def _send_signed(self, peer: PeerId, due: Iterable[SendStatus]) -> None:
-        renewals = {sent: sent.record.report for sent in due if isinstance(sent.record.report, Renew)}
+        renewals = {effect: effect.record.report for effect in due if isinstance(effect.record.report, Renew)}
         replies = await self._older.ask(peer, list(renewals.values())) if renewals else ()
-        self._hear(renewals, [StatusAck(is_kept=False, reply=reply) for reply in replies])
+        self._handle_acks(renewals, [StatusAck(is_kept=False, reply=reply) for reply in replies])
 
-    def _hear(self, due: Iterable[SendStatus], acks: Iterable[StatusAck]) -> None:
-        for sent, ack in zip(due, acks, strict=False):
-            self._perform(self._roles.on_ack(sent, ack))
+    def _handle_acks(self, due: Iterable[SendStatus], acks: Iterable[StatusAck]) -> None:
+        for effect, ack in zip(due, acks, strict=False):
+            self._perform(self._roles.on_ack(effect, ack))
 
     async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
         acks = self._receive(peer, decode(unpad(payload), StatusBatch).entries)

@@ -38,22 +38,22 @@ class StatusInbox:
 
     def read(self, sender: PeerId, entry: StatusEntry) -> tuple[StatusRecord | None, bool]:
         """Returns the record to act on, None for an unknown number; and whether the entry is late, so that a newer one counts."""
-        known = self._senders.get(sender) or _Sender()
+        state = self._senders.get(sender) or _Sender()
         if isinstance(entry, int):
-            return known.records.get(entry), False
-        number, _ = known.newest.get(topic_of(entry), (0, 0.0))
-        return (known.records[number], True) if number > entry.number else (entry, False)
+            return state.records.get(entry), False
+        number, _ = state.newest.get(topic_of(entry), (0, 0.0))
+        return (state.records[number], True) if number > entry.number else (entry, False)
 
     def keep(self, sender: PeerId, record: StatusRecord) -> bool:
         """Keeps a record that has counted. False if there is no room for it."""
-        known, topic = self._senders.setdefault(sender, _Sender()), topic_of(record)
-        if topic in known.newest:
-            known.records.pop(known.newest.pop(topic)[0], None)
-        if len(known.newest) >= RECORDS_MAX or record.number in known.records:
+        state, topic = self._senders.setdefault(sender, _Sender()), topic_of(record)
+        if topic in state.newest:
+            state.records.pop(state.newest.pop(topic)[0], None)
+        if len(state.newest) >= RECORDS_MAX or record.number in state.records:
             return False
-        known.newest[topic] = record.number, self.local.now()
+        state.newest[topic] = record.number, self.local.now()
         if record.number:
-            known.records[record.number] = record
+            state.records[record.number] = record
         return True
 
     def hears(self, holder: PeerId, key: ReplicaKey) -> bool:
@@ -65,8 +65,8 @@ class StatusInbox:
         if now < self._sweep_s:
             return
         self._sweep_s = now + settings.renew_s
-        for known in self._senders.values():
-            for topic, (number, named_s) in list(known.newest.items()):
+        for state in self._senders.values():
+            for topic, (number, named_s) in list(state.newest.items()):
                 if now - named_s >= settings.lease_s:
-                    del known.newest[topic]
-                    known.records.pop(number, None)
+                    del state.newest[topic]
+                    state.records.pop(number, None)

@@ -34,7 +34,7 @@ machine, where a message for each renewal would make things worse."""
 
 
 class SignedRenewals:
-    """``perform`` begins what follows from the renewals that came."""
+    """Sends and answers signed renewals. ``perform`` starts the effects that received renewals cause."""
 
     def __init__(self, mesh: Mesh, roles: StatusRoles, perform: Callable[[Effects], None]) -> None:
         self._mesh = mesh

@@ -11,7 +11,7 @@ from veil.wire.placement.rounds import PendingReason
 
 
 class WaitingRecords:
-    """``reason_of`` returns the reason for which a replica waits at this coordinator now; empty if it does not."""
+    """Sends the records of waiting replicas. ``reason_of`` returns why a replica waits here now; empty if it does not."""
 
     def __init__(self, local: Local, reason_of: Callable[[ReplicaKey], str]) -> None:
         self.local = local
@@ -19,11 +19,11 @@ class WaitingRecords:
         self._records: dict[ReplicaKey, StatusRecord] = {}
         self._due_s = 0.0
 
-    def change(self, shown: Show) -> Effects:
+    def change(self, effect: Show) -> Effects:
         """Sends a new reason. A home node of 0.8.0 gets it once, as a signed message."""
-        key, status, number = shown.key, shown.status, self.local.next_record_number()
+        key, status, number = effect.key, effect.status, self.local.next_record_number()
         pending = PendingReason(object_id=key.object_id, generation=key.generation, replica=key.replica, status=status)
-        record = self._records[key] = StatusRecord(number=number, report=pending, is_queued=shown.is_queued)
+        record = self._records[key] = StatusRecord(number=number, report=pending, is_queued=effect.is_queued)
         return [
             SendStatus(home, key, record) if self._reads_records(home) else self.local.send(home, pending, protocol=PENDING)
             for home in self._homes(key)

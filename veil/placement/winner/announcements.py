@@ -27,7 +27,7 @@ NEVER_S = float("-inf")
 class _Member:
     """Holds what one member was told. Times are monotonic."""
 
-    told: frozenset[bytes] | None = None
+    proofs: frozenset[bytes] | None = None
     """The proofs that it should have; None if it is to get the whole list."""
     names: frozenset[bytes] = frozenset()
     """The names of their claims. A new signature changes a name, and waits for the next cadence."""
@@ -40,7 +40,7 @@ class _Member:
     has_probed: bool = False
     freed: list[Leaf] = field(default_factory=list)
     succeeded: list[Leaf] = field(default_factory=list)
-    """These two hold what it has not confirmed yet."""
+    """``freed`` and ``succeeded`` hold the leaves that the member has not confirmed yet."""
 
 
 class Announcements:
@@ -64,9 +64,12 @@ class Announcements:
         return [self._announce(peer, kept) for peer, member in self._members.items() if self._is_due(member, proofs)]
 
     def _is_due(self, member: _Member, proofs: frozenset[bytes]) -> bool:
-        """A node that holds nothing says so until the member has heard it, or has surely counted it off."""
+        """True if the member gets an announcement now.
+
+        An empty one is repeated until the member has it, or has counted this node off.
+        """
         now, settings = self.local.now(), self.local.settings
-        if member.has_probed or member.told not in (None, proofs):
+        if member.has_probed or member.proofs not in (None, proofs):
             return True
         is_unsure = not member.is_sure and now < member.agreed_s + settings.lease_s
         return (bool(proofs or self._moving or member.freed) or is_unsure) and now >= member.sent_s + settings.renew_s
@@ -77,7 +80,7 @@ class Announcements:
         for binding in [*kept, *self._moving] if reads_endorsements else kept:
             claim = claim_of(binding) if reads_endorsements else ReplicaClaim(bound_of(binding.bound))
             claims[name_of(binding.bound, claim.endorsements)] = claim
-        is_whole = member.told is None or not claims or reads_endorsements != member.reads_endorsements
+        is_whole = member.proofs is None or not claims or reads_endorsements != member.reads_endorsements
         before = frozenset() if is_whole else member.names
         added = [claims[name] for name in sorted(claims.keys() - before)]
         holding = Holding(
@@ -91,7 +94,7 @@ class Announcements:
         if reads_endorsements:
             moving = tuple(name_of(binding.bound, claim_of(binding).endorsements) for binding in self._moving)
             holding = EndorsedHolding(**asdict(holding), endorsements=tuple(claim.endorsements for claim in added), moving=moving)
-        member.told, member.names = frozenset(binding.bound for binding in kept), frozenset(claims)
+        member.proofs, member.names = frozenset(binding.bound for binding in kept), frozenset(claims)
         member.reads_endorsements = reads_endorsements
         member.sent_s, member.is_sure, member.has_probed = self.local.now(), False, False
         return AnnounceHolding(peer, holding, member.sent_s)
@@ -109,23 +112,23 @@ class Announcements:
                 member.succeeded, member.sent_s = [*member.succeeded, leaf][-HELD_MAX:], NEVER_S
 
     def on_probe(self, sender: PeerId) -> None:
-        """Has a member that asks get the whole list at the next turn."""
+        """Makes the whole list due for a member that probes this node."""
         if (member := self._members.get(sender)) is not None:
-            member.told, member.has_probed = None, True
+            member.proofs, member.has_probed = None, True
 
-    def on_heard(self, announced: AnnounceHolding, heard: HoldingHeard) -> None:
-        """Takes a member's answer."""
-        member = self._members.get(announced.peer)
+    def on_heard(self, announcement: AnnounceHolding, answer: HoldingHeard) -> None:
+        """Handles a member's answer to an announcement."""
+        member = self._members.get(announcement.peer)
         if member is None:
             return
-        member.freed = [leaf for leaf in member.freed if leaf not in announced.holding.freed]
-        if not heard.agrees:
-            member.told = None
+        member.freed = [leaf for leaf in member.freed if leaf not in announcement.holding.freed]
+        if not answer.agrees:
+            member.proofs = None
             return
-        member.succeeded = [leaf for leaf in member.succeeded if leaf not in announced.holding.succeeded]
+        member.succeeded = [leaf for leaf in member.succeeded if leaf not in announcement.holding.succeeded]
         if self.local.now() >= self.guarded_until_s:
             self._unbroken_since_s = self.local.now()
-        member.agreed_s = max(member.agreed_s, announced.sent_s)
+        member.agreed_s = max(member.agreed_s, announcement.sent_s)
         member.is_sure = member.agreed_s == member.sent_s
 
     @property

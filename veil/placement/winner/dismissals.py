@@ -1,12 +1,12 @@
 """The node that runs a replica checks a coordinator's order to stop it.
 
 A replica without a holder can be won by any eligible node. So a coordinator that could end a replica at will could get its keys
-in two steps. The holder obeys where it sees the reason itself, or where one organisation cannot have made the word up.
+in two steps. The holder obeys where it sees the reason itself, or where one organisation cannot have made the order up.
 """
 
 from veil.placement import reasons
 from veil.placement.local import Local
-from veil.placement.rules.eligibility import WORKLOAD, Anchored, anchored
+from veil.placement.rules.eligibility import WORKLOAD, AnchoredWorkload, find_workload
 from veil.placement.rules.numbers import is_above, may_stay_above
 from veil.placement.rules.ranking import shard_of
 from veil.types import Address, Generation, ObjectId, PeerId, ReplicaKey
@@ -23,47 +23,54 @@ class Dismissals:
         self.local = local
         self._changes: dict[ObjectId, tuple[Generation, float]] = {}
         """The newest generation of each workload, and when it was first seen."""
-        self._said_by: dict[ReplicaKey, set[Address]] = {}
+        self._ordered_by: dict[ReplicaKey, set[Address]] = {}
 
     def follow(self, keys: set[ReplicaKey]) -> None:
         """Looks at the workloads of all replicas that this node holds, after the chain has moved."""
-        self._said_by = {key: said for key, said in self._said_by.items() if key in keys}
+        self._ordered_by = {key: ordered_by for key, ordered_by in self._ordered_by.items() if key in keys}
         before, self._changes = self._changes, {}
         for object_id in {key.object_id for key in keys}:
             row = self.local.view.object(WORKLOAD, object_id)
             if row is not None and row.generation != row.template_generation:
-                known = before.get(object_id)
-                self._changes[object_id] = known if known and known[0] == row.generation else (row.generation, self.local.now())
+                change = before.get(object_id)
+                self._changes[object_id] = (
+                    change if change and change[0] == row.generation else (row.generation, self.local.now())
+                )
 
     def is_founded_unguarded(self, key: ReplicaKey, peer: PeerId) -> bool:
-        """True if a replica that another node may hold too is to stop. A stand-in's word alone does not end it."""
-        found = anchored(self.local.view, key.object_id)
-        if found is None or not _wants(found, key) or not compatibility.FIRST_HAND.is_in(self.local.view.policy().least_version):
+        """True if a replica that another node may hold too is to stop. A stand-in's order alone does not end it."""
+        workload = find_workload(self.local.view, key.object_id)
+        if (
+            workload is None
+            or not _wants(workload, key)
+            or not compatibility.FIRST_HAND.is_in(self.local.view.policy().least_version)
+        ):
             return True
         return self.local.may_act(peer, shard_of(key.object_id), self.local.ranking.term()) or self._is_seconded(key, peer)
 
     def is_founded(self, key: ReplicaKey, peer: PeerId, reason: str, *, kept_s: float) -> bool:
-        """True if a guarded replica is to stop on the word of ``peer``; ``kept_s`` is when a coordinator last let it run."""
-        found = anchored(self.local.view, key.object_id)
-        if found is None or not _wants(found, key):
+        """True if a guarded replica is to stop on the order of ``peer``; ``kept_s`` is when a coordinator last let it run."""
+        workload = find_workload(self.local.view, key.object_id)
+        if workload is None or not _wants(workload, key):
             return True
         if reason == reasons.SUPERSEDED:
             return False  # honest coordinators say so for any later leaf, and the committee gave no key for one
         change = self._changes.get(key.object_id)
         has_changed = change is not None and kept_s < change[1] + CHANGE_LEASES * self.local.settings.lease_s
-        is_job = found.envelope.steering.parallelism is not None  # only its coordinator knows that a Job has failed
+        is_job = workload.envelope.steering.parallelism is not None  # only its coordinator knows that a Job has failed
         if (has_changed or is_job) and self.local.may_act(peer, shard_of(key.object_id), self.local.ranking.term()):
             return True
         return self._is_seconded(key, peer)
 
     def _is_seconded(self, key: ReplicaKey, peer: PeerId) -> bool:
-        """True if the word comes from two organisations, or from one that has the replica's keys anyway."""
+        """Records the order of ``peer``. True if two organisations have given it, or one that has the replica's keys anyway."""
         organisations = {row.peer: row.organisation for row in self.local.view.nodes()}
-        said = self._said_by.setdefault(key, set())
-        said |= {organisations[peer]} if peer in organisations else set()
+        ordered_by = self._ordered_by.setdefault(key, set())
+        if peer in organisations:
+            ordered_by.add(organisations[peer])
         trusted = self.local.view.asker(key.object_id).organisations | {organisations.get(self.local.peer)}
-        return len(said) > 1 or not said.isdisjoint(trusted)
+        return len(ordered_by) > 1 or not ordered_by.isdisjoint(trusted)
 
 
-def _wants(found: Anchored, key: ReplicaKey) -> bool:
-    return found.generation == key.generation and (may_stay_above(found) or not is_above(found, key))
+def _wants(workload: AnchoredWorkload, key: ReplicaKey) -> bool:
+    return workload.generation == key.generation and (may_stay_above(workload) or not is_above(workload, key))

@@ -24,9 +24,9 @@ def _read(bound: bytes, endorsements: bytes) -> ReplicaClaim:
 
 def add_signature(local: Local, binding: Binding, member: PeerId, signature: bytes) -> bytes:
     """Returns the binding's encoded endorsements, with the signature if it is new and right. The oldest make room for it."""
-    known, statement = claim_of(binding).endorsements.signatures, endorsement_of(local.view, leaf_of(binding.leaf))
-    if statement is None or member in dict(known) or member not in local.committee():
+    signatures, statement = claim_of(binding).endorsements.signatures, endorsement_of(local.view, leaf_of(binding.leaf))
+    if statement is None or member in dict(signatures) or member not in local.committee():
         return binding.endorsements
     if not has_signed(local.cluster, statement, member, signature):
         return binding.endorsements
-    return encode(Endorsements(signatures=(*known, (member, signature))[-SIGNATURES_MAX:]))
+    return encode(Endorsements(signatures=(*signatures, (member, signature))[-SIGNATURES_MAX:]))

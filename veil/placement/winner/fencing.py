@@ -1,10 +1,10 @@
 """Decides how long a node keeps running a replica whose lease it cannot renew.
 
-A coordinator may give a replica away once its holder was silent for a lease. So a holder that had a coordinator's word less than
-a lease ago is alone, and so is one that reads a chain whose placement log has no later append: nobody starts anything that is not
-in the log. A holder that knows neither any more goes on for FENCE_LEASES, in which any coordinator that can be reached speaks up,
-and then ends the replica. It keeps the binding: the next word lets it go on, or says who took over. The committee's answers
-count as such a word while it guards the replica (:mod:`veil.placement.winner.announcements`).
+A coordinator may give a replica away once its holder was silent for a lease. So a holder that had a coordinator's confirmation
+less than a lease ago is alone, and so is one that reads a chain whose placement log has no later append: no node starts anything
+that is not in the log. A holder that knows neither goes on for FENCE_LEASES, in which any coordinator that can be reached speaks
+up, and then ends the replica. It keeps the binding: the next answer lets it go on, or says who took over. The committee's answers
+count as a confirmation while it guards the replica (:mod:`veil.placement.winner.announcements`).
 
 Only times that never go back are compared, and only with others of the same process.
 
@@ -24,7 +24,7 @@ FENCE_LEASES = 2
 """How many leases a replica goes on for after another node may have been given it.
 
 That is the longest that it runs twice (its grace period comes on top). A coordinator that has just begun listens for one before
-it gives its word.
+it confirms anything.
 """
 
 START_LEASES = 3
@@ -55,8 +55,8 @@ def _field(template: bytes, name: str) -> object:
     return spec.get(name) if isinstance(spec, dict) else None
 
 
-class ChainSight:
-    """Tracks until when the chain was read.
+class ChainFreshness:
+    """Tracks up to what time this node has read the chain.
 
     After a gap its first blocks are old ones: they count once they have come for a while.
     """
@@ -67,7 +67,7 @@ class ChainSight:
         self._block = -1
         self._since_s = self._moved_s = now_s
 
-    def look(self, block: int, now_s: float, *, is_live: bool = False) -> None:
+    def update(self, block: int, now_s: float, *, is_live: bool = False) -> None:
         """Notes that ``block`` is the newest one here; with ``is_live``, that an idle chain has no later one."""
         if block != self._block or is_live:
             if now_s - self._moved_s > self._gap_s:
@@ -86,13 +86,13 @@ class Tenure:
 
     fenced: bool
     cleared: int
-    """Says how many of the shard's new appends are known not to give the replica away."""
+    """How many of the shard's new appends are known not to give the replica away."""
     alone_s: float
-    """Until when nobody else can have been given it."""
+    """Until when no other node can have been given the replica."""
     not_before_s: float = float("-inf")
     """The replica is not ended before this time."""
-    word: bool = False
-    """True if a coordinator has spoken for it since this process began, or since it was ended."""
+    is_confirmed: bool = False
+    """True if a coordinator has confirmed it since this process began, or since it was ended."""
     ended: bool = False
 
     @property
@@ -101,31 +101,31 @@ class Tenure:
             return "start"
         if self.ended:
             return "end"
-        return "start" if self.word else "go on"
+        return "start" if self.is_confirmed else "go on"
 
-    def confirm(self, news: int, sent_s: float, lease_s: float) -> None:
+    def confirm(self, new_appends: int, sent_s: float, lease_s: float) -> None:
         """Notes a coordinator's answer to the renewal of ``sent_s``: no other node holds the replica.
 
-        ``news``: new appends seen by now.
+        ``new_appends``: new appends seen by now.
         """
         self.alone_s = max(self.alone_s, sent_s + lease_s)
-        self.cleared = news
-        self.word, self.ended = True, False
+        self.cleared = new_appends
+        self.is_confirmed, self.ended = True, False
 
-    def allow(self, news: int, now_s: float, read_s: float, lease_s: float) -> None:
+    def allow(self, new_appends: int, now_s: float, read_s: float, lease_s: float) -> None:
         """Notes that a coordinator lets the replica run without knowing of every holder yet (all members were away at once).
 
         That is permission where the log, read until now, has nothing new.
         """
-        if news == self.cleared and now_s - read_s < lease_s:
+        if new_appends == self.cleared and now_s - read_s < lease_s:
             self.alone_s = max(self.alone_s, read_s)
-            self.word, self.ended = True, False
+            self.is_confirmed, self.ended = True, False
 
-    def look(self, news: int, now_s: float, read_s: float, lease_s: float) -> None:
-        """Ends or extends the tenure, now that the log is read until ``read_s`` and has had ``news`` new appends."""
+    def update(self, new_appends: int, now_s: float, read_s: float, lease_s: float) -> None:
+        """Ends or extends the tenure, now that the log is read until ``read_s`` and has had ``new_appends``."""
         if now_s < self.alone_s:
-            self.cleared = news
-        elif news == self.cleared:
+            self.cleared = new_appends
+        elif new_appends == self.cleared:
             self.alone_s = max(self.alone_s, read_s)
         if self.fenced and now_s >= max(self.alone_s + FENCE_LEASES * lease_s, self.not_before_s):
-            self.word, self.ended = False, True
+            self.is_confirmed, self.ended = False, True

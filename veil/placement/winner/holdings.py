@@ -5,12 +5,12 @@ only brings the proof sooner; without it the node finds its leaf in the LeafBatc
 coordinator that dies after its append takes nothing with it. A reservation that ends is let go for good: a proof that comes
 later is refused, because others have counted on its end.
 
-With a state channel the signatures of two coordinators bind it as well, unless this node has told anybody meanwhile that it does
-not hold the replica. The append comes later and takes their place.
+With a state channel the signatures of two coordinators bind it as well, unless this node has told another node meanwhile that it
+does not hold the replica. The append comes later and takes their place.
 
-What is bound runs for as long as nobody else can run it too (:mod:`veil.placement.winner.fencing`). After a restart of this node
-what still runs goes on, and nothing is started before a coordinator has spoken. While the committee guards a replica
-(:mod:`veil.placement.winner.announcements`), one coordinator's word does not end it (:mod:`veil.placement.winner.dismissals`).
+What is bound runs for as long as no other node can run it too (:mod:`veil.placement.winner.fencing`). After a restart of this
+node what still runs goes on, and nothing is started before a coordinator has spoken. While the committee guards a replica
+(:mod:`veil.placement.winner.announcements`), one coordinator's order does not end it (:mod:`veil.placement.winner.dismissals`).
 """
 
 import logging
@@ -27,14 +27,14 @@ from veil.placement.log.bindings import is_bound
 from veil.placement.log.leaves import key_of, leaf_is_appended, leaf_of
 from veil.placement.log.tails import LogTails
 from veil.placement.ports import BindingTable, CapacityPort
-from veil.placement.rules.eligibility import anchored, anchored_in, runs_once
+from veil.placement.rules.eligibility import find_workload, find_workload_in_epoch, runs_once
 from veil.placement.rules.groups import is_trial
 from veil.placement.rules.ranking import shard_of
 from veil.placement.settings import ANSWER_MAX_S
 from veil.placement.winner.announcements import Announcements
 from veil.placement.winner.dismissals import Dismissals
 from veil.placement.winner.endorsements import add_signature, claim_of
-from veil.placement.winner.fencing import START_LEASES, ChainSight, Permit, Tenure, has_once, is_fenced
+from veil.placement.winner.fencing import START_LEASES, ChainFreshness, Permit, Tenure, has_once, is_fenced
 from veil.placement.winner.opening import is_member, open_with
 from veil.placement.winner.renewals import RenewalSchedule, bound_of
 from veil.store.journal import Binding
@@ -78,13 +78,13 @@ class _Progress:
     sealed: SealedPart | None = None
     shares: dict[int, bytes] = field(default_factory=dict)
     seen_s: float = 0.0
-    """Says when the log was last seen to have the leaf (monotonic)."""
+    """When the log was last seen to have the leaf (monotonic)."""
     sole_s: float | None = None
-    """Says when this node last knew that nobody else holds the replica (monotonic): at its append, or by a coordinator's word."""
+    """When this node last knew that it is the only holder (monotonic): at its append, or by a coordinator's confirmation."""
     held: bool = False
-    """True if another node may hold it yet when it is appended, so that only a coordinator's word counts."""
+    """True if another node may still hold it when it is appended, so that it starts only on a coordinator's confirmation."""
     hindrance: str = ""
-    """Says why nobody has taken it over yet, as a coordinator last said."""
+    """Why no other node has taken it over yet, as a coordinator last reported."""
     keyless_since_s: float | None = None
     """Since when only the endorsements, or the key of a confidential template, are missing."""
     tenure: Tenure | None = None
@@ -113,7 +113,7 @@ class Holdings:
         self._dismissals = Dismissals(local)
         self._tails = LogTails(local.view, local.ranking.counts)
         settings = local.settings
-        self._sight = ChainSight(local.now(), gap_s=settings.lease_s, settle_s=2 * settings.renew_s)
+        self._freshness = ChainFreshness(local.now(), gap_s=settings.lease_s, settle_s=2 * settings.renew_s)
         self._fence_due_s = 0.0
         self.at_once: frozenset[ReplicaKey] = frozenset()
         """The replicas that are to end without a grace period."""
@@ -123,21 +123,26 @@ class Holdings:
             self._adopt(key, binding)
 
     def _adopt(self, key: ReplicaKey, binding: Binding) -> None:
-        """After a restart: what was promised or is running still takes its room, also where the machine has become smaller.
+        """Restores a binding after a restart. It takes its room again, even if the machine has become smaller.
 
         A reservation that ends without an append gives it back when this node looks at it (:meth:`look_again`).
         """
-        found = anchored(self.local.view, key.object_id)
-        overhead_bytes = self.local.traits.overhead_bytes(found.envelope.selected_labels if found is not None else {})
+        workload = find_workload(self.local.view, key.object_id)
+        overhead_bytes = self.local.traits.overhead_bytes(workload.envelope.selected_labels if workload is not None else {})
         self._capacity.restore(key, decode(binding.resources, Resources).total(overhead_bytes=overhead_bytes))
-        last, now = self._tails.of(shard_of(key.object_id)).sequence, self.local.now()
+        last, now = self._tails.advance(shard_of(key.object_id)).sequence, self.local.now()
         self._progress[key] = _Progress(max(0, last - SEARCHED_AFTER_RESTART), seen_s=now, held=True, denied=True)
         if binding.state != "reserved":
             self._renewals.begun.add(key)
-        self._progress[key].is_retired = binding.state == "superseded" and found is not None and found.envelope.steering.paused
+        self._progress[key].is_retired = (
+            binding.state == "superseded" and workload is not None and workload.envelope.steering.paused
+        )
         if binding.state == "bound":
-            news, not_before_s = self._tails.news(shard_of(key.object_id)), now + START_LEASES * self.local.settings.lease_s
-            self._progress[key].tenure = Tenure(is_fenced(binding.template), news, alone_s=now, not_before_s=not_before_s)
+            new_appends, not_before_s = (
+                self._tails.new_appends(shard_of(key.object_id)),
+                now + START_LEASES * self.local.settings.lease_s,
+            )
+            self._progress[key].tenure = Tenure(is_fenced(binding.template), new_appends, alone_s=now, not_before_s=not_before_s)
 
     # what is held
 
@@ -168,8 +173,8 @@ class Holdings:
             for other, binding in self._held.items()
             if other != key and (other.object_id != key.object_id or other.generation == key.generation)
         ]
-        going_on = [one for one in held if one.state != "superseded" and not self._renewals.says_ended(one.key)]
-        return frozenset(port for one in going_on for port in decode(one.resources, Resources).needs.ports)
+        active = [binding for binding in held if binding.state != "superseded" and not self._renewals.says_ended(binding.key)]
+        return frozenset(port for binding in active for port in decode(binding.resources, Resources).needs.ports)
 
     def permit(self, key: ReplicaKey) -> Permit:
         """Returns what may be done here with a replica that is bound."""
@@ -180,14 +185,14 @@ class Holdings:
         """Returns a block at whose end all changed bindings are durable. Nothing may leave the node before that."""
         return self._table.together()
 
-    def reserved(self, binding: Binding, *, held: bool = False) -> None:
+    def add_reservation(self, binding: Binding, *, held: bool = False) -> None:
         """Stores a new reservation; one of an earlier round is replaced.
 
         ``held``: another node runs it.
         """
         key = binding.key
         self._put(key, binding)
-        self._progress[key] = _Progress(self._tails.of(shard_of(key.object_id)).sequence, held=held)
+        self._progress[key] = _Progress(self._tails.advance(shard_of(key.object_id)).sequence, held=held)
 
     def accepted_in(self, opened: Open) -> set[int]:
         """Returns the replicas that this node has reserved or holds by that round."""
@@ -206,7 +211,7 @@ class Holdings:
             self._capacity.confirm(key)
 
     def release(self, key: ReplicaKey) -> Effects:
-        """Forgets a replica of which nothing runs here any more, and says so until it is heard."""
+        """Forgets a replica that no longer runs here, and reports its end until that is acknowledged."""
         binding = self._held.get(key)
         if binding is None:
             return []
@@ -214,8 +219,8 @@ class Holdings:
         self._drop(key)
         return effects
 
-    def stopped(self, key: ReplicaKey) -> Effects:
-        """Releases a replica of which the agent has nothing any more.
+    def note_stopped(self, key: ReplicaKey) -> Effects:
+        """Releases a replica that the agent has removed.
 
         One that is only reserved had not begun: it stays promised.
         """
@@ -224,9 +229,11 @@ class Holdings:
 
     def unfinished(self) -> list[Binding]:
         """Returns the bindings of the replicas that run here, or are to."""
-        return [one for one in self.bindings() if one.state != "superseded" and not self._renewals.says_ended(one.key)]
+        return [
+            binding for binding in self.bindings() if binding.state != "superseded" and not self._renewals.says_ended(binding.key)
+        ]
 
-    def has_ended(self, key: ReplicaKey) -> None:
+    def note_finished(self, key: ReplicaKey) -> None:
         """Frees the room of a replica of which nothing runs again. Its binding stays for its log."""
         if self.holds(key):
             self._capacity.release(key)
@@ -234,10 +241,10 @@ class Holdings:
             if proof and status is not None and status.phase == "Succeeded" and runs_once(self.local.view, key.object_id):
                 self.announcements.note_success(bound_of(proof).leaf)
 
-    def give_up(self, reason: str = reasons.NOT_MEMBER, which: Callable[[ObjectId], bool] = lambda of: True) -> Effects:
-        """Ends this node's replicas of those workloads; by default of all, because it is no member any more."""
-        going_on = [key for key, binding in self._held.items() if binding.state != "superseded" and which(key.object_id)]
-        return [effect for key in going_on for effect in self._end(key, reason)]
+    def give_up(self, reason: str = reasons.NOT_MEMBER, which: Callable[[ObjectId], bool] = lambda object_id: True) -> Effects:
+        """Ends the replicas of the workloads that ``which`` selects; by default all, as when this node leaves the cluster."""
+        active = [key for key, binding in self._held.items() if binding.state != "superseded" and which(key.object_id)]
+        return [effect for key in active for effect in self._end(key, reason)]
 
     def is_ending(self, key: ReplicaKey, *, at_once: bool) -> bool:
         """True if an eviction would change nothing."""
@@ -246,12 +253,13 @@ class Holdings:
 
     def evict(self, key: ReplicaKey, *, at_once: bool) -> Effects:
         """Ends a replica that the operator wants gone from here; also one that ends already, which ``at_once`` cuts short."""
-        self.at_once |= {key} if at_once else set()
+        if at_once:
+            self.at_once |= {key}
         effects = self._end(key, reasons.EVICTED)
         self.changed()
         return effects
 
-    # what is heard
+    # messages
 
     def on_bound(self, sender: PeerId, bound: AnyBound) -> Effects:
         """Takes the proof of a binding once this node's view confirms it; refuses it when the reservation is over."""
@@ -260,35 +268,35 @@ class Holdings:
         if bound.leaf.peer != self.local.peer:
             return []
         if binding is None or binding.leaf != encode(bound.leaf) or binding.state == "superseded":
-            return [self._released(sender, bound)]
+            return [self._decline_as_released(sender, bound)]
         if is_trial(self.local.view, key.object_id) and not binding.bound:
             self._drop(key)
-            return [self._released(sender, bound)]
+            return [self._decline_as_released(sender, bound)]
         if not self._lacks_append(binding) or (binding.bound and isinstance(bound, Countersigned)):
             return self._renewals.renew(binding)
         if isinstance(bound, Countersigned) and self._progress[key].denied:
             self._drop(key)
-            return [self._released(sender, bound)]
+            return [self._decline_as_released(sender, bound)]
         self._progress[key].proof = bound
-        return self._look_at(key)
+        return self._advance(key)
 
-    def _released(self, to: PeerId, bound: AnyBound) -> Send:
+    def _decline_as_released(self, coordinator: PeerId, bound: AnyBound) -> Send:
         replicas = (bound.leaf.replica,)
-        return self.local.send(to, Decline(round=bound.leaf.round, replicas=replicas, reason=reasons.RELEASED))
+        return self.local.send(coordinator, Decline(round=bound.leaf.round, replicas=replicas, reason=reasons.RELEASED))
 
-    def on_content(self, wanted: Digest, content: bytes | None) -> Effects:
+    def on_content(self, digest: Digest, content: bytes | None) -> Effects:
         """Takes the leaves of an append, or the template that is to be run."""
         if content is None:
             return []
         effects: Effects = []
         for key in list(self._held):
-            if self._progress[key].content == wanted:
+            if self._progress[key].content == digest:
                 self._on_template(key, content)
-            elif self._lacks_append(self._held[key]) and self._is_batch(key, wanted):
-                self._on_batch(key, wanted, content)
+            elif self._lacks_append(self._held[key]) and self._is_batch(key, digest):
+                self._on_batch(key, digest, content)
             else:
                 continue
-            effects += self._look_at(key)
+            effects += self._advance(key)
         return effects
 
     def on_key_share(self, sender: PeerId, share: ContentKeyShare) -> Effects:
@@ -300,11 +308,11 @@ class Holdings:
             if binding.template or leaf_of(binding.leaf).round != share.round:
                 continue
             if self._progress[key].content is None:
-                effects += self._want_template(key, binding)
+                effects += self._fetch_template(key, binding)
             if self._progress[key].content == share.part:
                 self._progress[key].shares[share.member] = share.share
                 self._open_template(key)
-                effects += self._look_at(key)
+                effects += self._advance(key)
         return effects
 
     def on_endorsed(self, sender: PeerId, endorsed: EndorsedLeaves) -> Effects:
@@ -317,7 +325,7 @@ class Holdings:
             if (endorsements := add_signature(self.local, binding, sender, signature)) != binding.endorsements:
                 self._put(key, replace(binding, endorsements=endorsements))
                 if not self._is_proven(binding) and self._is_proven(self._held[key]):
-                    effects += [*self.renew_now(key), *self._look_at(key)]
+                    effects += [*self.renew_now(key), *self._advance(key)]
         return effects
 
     def _is_proven(self, binding: Binding) -> bool:
@@ -334,12 +342,17 @@ class Holdings:
         if reply.informed:
             self._progress[key].sole_s = self.local.now()
         if (tenure := self._progress[key].tenure) is not None:
-            self._take_word(key, tenure, informed=reply.informed, by_another=peer != self.local.peer)
-        return self._look_at(key) if binding.state != "bound" else []
+            self._extend_tenure(key, tenure, informed=reply.informed, by_another=peer != self.local.peer)
+        return self._advance(key) if binding.state != "bound" else []
 
     def _is_to_stop(self, binding: Binding, peer: PeerId, reason: str) -> bool:
-        found = anchored(self.local.view, binding.object_id)
-        if found and found.generation == binding.generation and found.envelope.steering.ended and has_once(binding.template):
+        workload = find_workload(self.local.view, binding.object_id)
+        if (
+            workload
+            and workload.generation == binding.generation
+            and workload.envelope.steering.ended
+            and has_once(binding.template)
+        ):
             return False  # its logs stay until its deletion, although a coordinator retires finished work whose node was away
         kept_s = self._progress[binding.key].sole_s
         if self._renewals.says_ended(binding.key):
@@ -368,14 +381,14 @@ class Holdings:
         """True if this node holds the replica and wants no other node to take it."""
         return bool(binding.bound) and binding.state != "superseded" and binding.key not in self._renewals.moving
 
-    def _take_word(self, key: ReplicaKey, tenure: Tenure, *, informed: bool, by_another: bool) -> None:
-        """A coordinator lets the replica run here. ``informed``: it knows that nobody else holds it."""
+    def _extend_tenure(self, key: ReplicaKey, tenure: Tenure, *, informed: bool, by_another: bool) -> None:
+        """Extends a tenure after a coordinator lets the replica run. ``informed``: it knows that no other node holds it."""
         now, lease_s = self.local.now(), self.local.settings.lease_s
-        before, news = tenure.permit, self._tails.news(shard_of(key.object_id))
+        before, new_appends = tenure.permit, self._tails.new_appends(shard_of(key.object_id))
         if informed:
-            tenure.confirm(news, now - ANSWER_MAX_S, lease_s)
-        elif by_another and not tenure.word:
-            tenure.allow(news, now, self._sight.read_s, lease_s)
+            tenure.confirm(new_appends, now - ANSWER_MAX_S, lease_s)
+        elif by_another and not tenure.is_confirmed:
+            tenure.allow(new_appends, now, self._freshness.read_s, lease_s)
         if tenure.permit != before:
             self.changed()
 
@@ -390,7 +403,7 @@ class Holdings:
     def look_again(self, *, view_changed: bool = True) -> Effects:
         """Advances the bindings after the view or the clock has moved; the clock alone does nothing to what is bound."""
         due = [key for key, binding in self._held.items() if view_changed or binding.state != "bound"]
-        effects = [effect for key in due for effect in self._look_at(key)]
+        effects = [effect for key in due for effect in self._advance(key)]
         self._fence(view_changed=view_changed)
         if view_changed:
             self._dismissals.follow(set(self._held))
@@ -400,10 +413,13 @@ class Holdings:
         return effects + self._renewals.due(self._held.values())
 
     def _end_single_runs(self) -> Effects:
-        """A replica that runs at most once cannot be handed over. One that is to move may run to its end, and else ends now."""
+        """Ends the moving replicas that run at most once and are waiting.
+
+        They cannot be handed over, so running ones may finish.
+        """
         moving = [key for key in self._renewals.moving if key in self._held and self._held[key].state == "bound"]
-        said = {key: self._renewals.status_of(key) for key in moving if runs_once(self.local.view, key.object_id)}
-        idle = [key for key, status in said.items() if status is not None and status.waits]
+        statuses = {key: self._renewals.status_of(key) for key in moving if runs_once(self.local.view, key.object_id)}
+        idle = [key for key, status in statuses.items() if status is not None and status.waits]
         return [effect for key in sorted(idle) for effect in self._end(key, reasons.EVICTED)]
 
     def _fence(self, *, view_changed: bool) -> None:
@@ -414,56 +430,59 @@ class Holdings:
         self._fence_due_s = now + FENCE_LOOK_S
         shards = {key: shard_of(key.object_id) for key, binding in self._held.items() if binding.state == "bound"}
         if (is_live := self.local.chain_is_live()) or view_changed:
-            self._sight.look(self.local.view.finality("latest"), now, is_live=is_live)
+            self._freshness.update(self.local.view.finality("latest"), now, is_live=is_live)
             for shard in set(shards.values()):
-                self._tails.of(shard)
+                self._tails.advance(shard)
         for key, shard in shards.items():
             tenure = self._progress[key].tenure
             assert tenure is not None, "a bound replica has a tenure"
             before = tenure.permit
             if now >= tenure.alone_s and self._is_guarded(self._held[key]):
-                tenure.confirm(self._tails.news(shard), self.announcements.guarded_until_s - settings.lease_s, settings.lease_s)
-            tenure.look(self._tails.news(shard), now, self._sight.read_s, settings.lease_s)
+                tenure.confirm(
+                    self._tails.new_appends(shard), self.announcements.guarded_until_s - settings.lease_s, settings.lease_s
+                )
+            tenure.update(self._tails.new_appends(shard), now, self._freshness.read_s, settings.lease_s)
             if tenure.permit != before:
                 log.warning("stopping a replica: another node may run it by now, and no coordinator answers")
                 self.changed()
 
-    def told(self, asker: PeerId, ends: Iterable[ShardEnd]) -> HoldingsAnswer | HeldRecords:
+    def answer_roll_call(self, asker: PeerId, ends: Iterable[ShardEnd]) -> HoldingsAnswer | HeldRecords:
         """Returns what this node holds of shards that ``asker`` coordinates. Those of which it cannot tell yet are left out."""
-        term, told = self.local.ranking.term(), list[ShardEnd]()
+        term, covered = self.local.ranking.term(), list[ShardEnd]()
         records: list[StatusRecord] = []
         for end in ends:
             shard = Shard(end.shard)
-            if asker not in self.local.ranking.coordinators(shard, term) or self._tails.of(shard).sequence < end.sequence:
+            if asker not in self.local.ranking.coordinators(shard, term) or self._tails.advance(shard).sequence < end.sequence:
                 continue
             held = {key: binding for key, binding in self._held.items() if shard_of(key.object_id) == shard}
             if any(not binding.bound and self._is_searched_for(key, shard) for key, binding in held.items()):
                 continue
             if any(binding.bound and binding.state == "reserved" and not self._is_proven(binding) for binding in held.values()):
                 continue
-            mine = [self._renewals.record_for(asker, binding) for binding in held.values() if binding.bound]
-            if len(records) + len(mine) <= RENEWALS_MAX:
-                told.append(end)
-                records += mine
-                for key in (key for key, binding in held.items() if not binding.bound):
-                    self._progress[key].denied = True
+            shard_records = [self._renewals.record_for(asker, binding) for binding in held.values() if binding.bound]
+            if len(records) + len(shard_records) <= RENEWALS_MAX:
+                covered.append(end)
+                records += shard_records
+                for key, binding in held.items():
+                    if not binding.bound:
+                        self._progress[key].denied = True
         if self.local.peer_has(asker, compatibility.STATUS_RECORDS):
-            return HeldRecords(shards=tuple(told), records=tuple(records))
-        return HoldingsAnswer(shards=tuple(told), renewals=tuple(self.local.sign(record.report) for record in records))
+            return HeldRecords(shards=tuple(covered), records=tuple(records))
+        return HoldingsAnswer(shards=tuple(covered), renewals=tuple(self.local.sign(record.report) for record in records))
 
     def _is_searched_for(self, key: ReplicaKey, shard: Shard) -> bool:
         """True if an append that this node has seen may have the leaf of a reservation."""
-        return self._progress[key].searched < self._tails.of(shard).sequence and not is_trial(self.local.view, key.object_id)
+        return self._progress[key].searched < self._tails.advance(shard).sequence and not is_trial(self.local.view, key.object_id)
 
-    # how a binding goes on
+    # the steps of a binding
 
-    def _look_at(self, key: ReplicaKey) -> Effects:
+    def _advance(self, key: ReplicaKey) -> Effects:
         binding = self._held.get(key)
         if binding is None or binding.state == "superseded":
             return []
         if not binding.bound:
             return self._look_for_leaf(key, binding)
-        return [*self._follow_append(key, binding), *self._look_at_leaf(key, self._held[key])]
+        return [*self._follow_append(key, binding), *self._advance_with_leaf(key, self._held[key])]
 
     def _look_for_leaf(self, key: ReplicaKey, binding: Binding) -> Effects:
         if self.local.wall_s() >= binding.expires_s:
@@ -473,20 +492,20 @@ class Holdings:
         if is_trial(self.local.view, key.object_id):
             return []
         progress = self._progress[key]
-        signed = isinstance(progress.proof, Countersigned)
-        if progress.proof is not None and is_bound(self.local, progress.proof, final=signed):
-            held = replace(binding, bound=encode(progress.proof))
-            self._put(key, held)
+        is_countersigned = isinstance(progress.proof, Countersigned)
+        if progress.proof is not None and is_bound(self.local, progress.proof, final=is_countersigned):
+            with_proof = replace(binding, bound=encode(progress.proof))
+            self._put(key, with_proof)
             self._capacity.confirm(key)
             progress.seen_s = self.local.now()
-            others = progress.held or (self.local.standby.log_may_lack() and not signed)
-            progress.sole_s = None if others else progress.seen_s
-            return [*self._renewals.renew(held), *self._look_at_leaf(key, held)]
-        return self._search_log(key) + self._want_template(key, binding)
+            may_have_rival = progress.held or (self.local.standby.log_may_lack() and not is_countersigned)
+            progress.sole_s = None if may_have_rival else progress.seen_s
+            return [*self._renewals.renew(with_proof), *self._advance_with_leaf(key, with_proof)]
+        return self._search_log(key) + self._fetch_template(key, binding)
 
     def _search_log(self, key: ReplicaKey) -> Effects:
         """Fetches the leaves of appends that may have the replica's."""
-        tail = self._tails.of(shard_of(key.object_id))
+        tail = self._tails.advance(shard_of(key.object_id))
         holders = self.local.ranking.coordinators(shard_of(key.object_id), self.local.ranking.term())
         return [FetchContent(row.data, holders) for row in tail.after(self._progress[key].searched)]
 
@@ -495,9 +514,9 @@ class Holdings:
         return not binding.bound or isinstance(bound_of(binding.bound), Countersigned)
 
     def _follow_append(self, key: ReplicaKey, binding: Binding) -> Effects:
-        """What coordinators have signed gets its place in the log in time, and that takes the place of their signatures.
+        """Replaces a binding's signatures by the proof of its append, and goes back to them if a reorg removes the append.
 
-        Not before it runs: the log would have it wait until the append is deep enough.
+        It does so only once the replica runs, which would otherwise have to wait until the append is final.
         """
         progress, bound = self._progress[key], bound_of(binding.bound)
         if isinstance(bound, Bound):
@@ -512,7 +531,7 @@ class Holdings:
             return []
         return self._search_log(key)
 
-    def _look_at_leaf(self, key: ReplicaKey, binding: Binding) -> Effects:
+    def _advance_with_leaf(self, key: ReplicaKey, binding: Binding) -> Effects:
         """Watches that a leaf goes on counting, and runs its replica once that is sure enough and its template is here."""
         progress, bound = self._progress[key], bound_of(binding.bound)
         if is_bound(self.local, bound):
@@ -523,16 +542,16 @@ class Holdings:
         if binding.state == "bound":
             return []
         if not is_bound(self.local, bound, final=True):
-            return self._want_template(key, binding)
+            return self._fetch_template(key, binding)
         if binding.template and self._is_proven(binding):
             if not self._is_sole(progress):
                 return []
-            news = self._tails.news(shard_of(key.object_id))
-            progress.tenure = Tenure(is_fenced(binding.template), news, alone_s=self.local.now(), word=True)
+            new_appends = self._tails.new_appends(shard_of(key.object_id))
+            progress.tenure = Tenure(is_fenced(binding.template), new_appends, alone_s=self.local.now(), is_confirmed=True)
             self._put(key, replace(binding, state="bound"))
             log.info("round %s bound", bound.leaf.round.hex()[:8])
             return self.renew_now(key)
-        return self._want_key(key, binding)
+        return self._await_key(key, binding)
 
     def _is_replaced(self, bound: Bound) -> bool:
         """True if the log has another append at its place."""
@@ -540,17 +559,17 @@ class Holdings:
         return row is not None and row.root != bound.root
 
     def _is_sole(self, progress: _Progress) -> bool:
-        """Nothing is started on old knowledge: a node that was away for a lease may have been replaced meanwhile."""
+        """True if this node was known to be the only holder within the last lease. After that it may have been replaced."""
         return progress.sole_s is not None and self.local.now() - progress.sole_s < self.local.settings.lease_s
 
-    def _want_key(self, key: ReplicaKey, binding: Binding) -> Effects:
+    def _await_key(self, key: ReplicaKey, binding: Binding) -> Effects:
         """Gives the replica back if the template's key or the endorsements do not come within a lease."""
         progress, now = self._progress[key], self.local.now()
         if progress.sealed is not None or binding.template:
             progress.keyless_since_s = now if progress.keyless_since_s is None else progress.keyless_since_s
             if now - progress.keyless_since_s > self.local.settings.lease_s:
                 return self._end(key, reasons.KEY_UNAVAILABLE)
-        return self._want_template(key, binding)
+        return self._fetch_template(key, binding)
 
     def _end(self, key: ReplicaKey, reason: str) -> Effects:
         binding = self._held[key]
@@ -580,11 +599,11 @@ class Holdings:
 
     # contents
 
-    def _is_batch(self, key: ReplicaKey, wanted: Digest) -> bool:
+    def _is_batch(self, key: ReplicaKey, digest: Digest) -> bool:
         """True if the content is the leaves of an append that may have the replica's."""
-        return FetchContent(wanted) in self._search_log(key)
+        return FetchContent(digest) in self._search_log(key)
 
-    def _on_batch(self, key: ReplicaKey, wanted: Digest, content: bytes) -> None:
+    def _on_batch(self, key: ReplicaKey, digest: Digest, content: bytes) -> None:
         """Makes the proof out of an append's leaves, if ours is among them."""
         try:
             batch = decode(content, LeafBatch)
@@ -593,31 +612,31 @@ class Holdings:
         row = self.local.view.log_at(batch.shard, batch.sequence)
         leaf = leaf_of(self._held[key].leaf)
         hashes = [Digest(item) for item in batch.leaves]
-        if row is None or row.data != wanted or batch.shard != shard_of(key.object_id) or row.root != root_of(hashes):
+        if row is None or row.data != digest or batch.shard != shard_of(key.object_id) or row.root != root_of(hashes):
             return
         progress = self._progress[key]
         if batch.sequence == progress.searched + 1:
             progress.searched = batch.sequence
-        if (mine := leaf_hash(leaf)) in hashes:
-            proof = proof_of(hashes, hashes.index(mine))
+        if (own_hash := leaf_hash(leaf)) in hashes:
+            proof = proof_of(hashes, hashes.index(own_hash))
             progress.proof = Bound(leaf=leaf, shard=batch.shard, sequence=batch.sequence, root=row.root, proof=proof)
 
-    def _want_template(self, key: ReplicaKey, binding: Binding) -> Effects:
+    def _fetch_template(self, key: ReplicaKey, binding: Binding) -> Effects:
         """Asks for what is to be run: a public body, or the sealed template (whose key comes after the append)."""
         progress = self._progress[key]
         if binding.template or progress.sealed is not None:
             return []
-        found = anchored_in(self.local.view, key.object_id, leaf_of(binding.leaf).epoch)
-        if found is None or found.generation != key.generation or found.envelope.trial:
+        workload = find_workload_in_epoch(self.local.view, key.object_id, leaf_of(binding.leaf).epoch)
+        if workload is None or workload.generation != key.generation or workload.envelope.trial:
             return []
-        progress.content = Digest(found.envelope.template or found.envelope.body)
+        progress.content = Digest(workload.envelope.template or workload.envelope.body)
         return [FetchContent(progress.content, workload=key.object_id)] if progress.content else []
 
     def _on_template(self, key: ReplicaKey, content: bytes) -> None:
-        found, progress = anchored(self.local.view, key.object_id), self._progress[key]
-        if found is None or found.generation != key.generation or self._held[key].template:
+        workload, progress = find_workload(self.local.view, key.object_id), self._progress[key]
+        if workload is None or workload.generation != key.generation or self._held[key].template:
             return
-        if not found.envelope.template:
+        if not workload.envelope.template:
             self._put(key, replace(self._held[key], template=content))
             return
         try:

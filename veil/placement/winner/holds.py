@@ -36,7 +36,7 @@ class Holds:
     def begin(self, round: RoundId, coordinator: PeerId) -> None:
         """Notes that this node has accepted places of a group. The first acceptance in a round sets the limit."""
         now = self.local.now()
-        self._terms = {of: terms for of, terms in self._terms.items() if now < terms.limit_s}
+        self._terms = {round_id: terms for round_id, terms in self._terms.items() if now < terms.limit_s}
         self._terms.setdefault(round, _Terms(coordinator, now + self.local.settings.hold_s))
 
     def on_keep(self, sender: PeerId, keep: KeepPlaces) -> Effects:
@@ -67,10 +67,14 @@ class Holds:
         return self.local.ranking.is_coordinator_of(sender, ObjectId(places.object_id))
 
     def _reservations(self, places: RoundPlaces) -> list[Binding]:
-        found = (self._holdings.reservation(places.key_of(replica)) for replica in places.replicas)
-        return [binding for binding in found if binding is not None and leaf_of(binding.leaf).round == places.round]
+        bindings = (self._holdings.reservation(places.key_of(replica)) for replica in places.replicas)
+        return [binding for binding in bindings if binding is not None and leaf_of(binding.leaf).round == places.round]
 
-    def _answer(self, to: PeerId, places: RoundPlaces) -> Effects:
+    def _answer(self, coordinator: PeerId, places: RoundPlaces) -> Effects:
         held = self._reservations(places)
         expires_s = min((binding.expires_s for binding in held), default=0)
-        return [self.local.send(to, PlacesHeld(places=places, held=tuple(one.replica for one in held), expires_s=expires_s))]
+        return [
+            self.local.send(
+                coordinator, PlacesHeld(places=places, held=tuple(binding.replica for binding in held), expires_s=expires_s)
+            )
+        ]

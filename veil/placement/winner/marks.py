@@ -34,7 +34,7 @@ PADDING_MIN_BYTES = 256
 
 
 @dataclass(slots=True)
-class _Handed:
+class _RoundState:
     """A round whose boxes have come."""
 
     willing: bool
@@ -50,32 +50,33 @@ class OwnMarks:
 
     def __init__(self, local: Local) -> None:
         self.local = local
-        self._rounds: OrderedDict[Signed, _Handed] = OrderedDict()
+        self._rounds: OrderedDict[Signed, _RoundState] = OrderedDict()
         """The rounds by their signed opening."""
 
     def on_boxes(self, parts: EpochParts, opened: Open, boxes: MarkBoxes, *, willing: bool) -> Effects:
         """Answers the boxes of an opening that the caller has checked; boxes of the same quorum get the same answer again."""
-        handed = self._rounds.setdefault(boxes.open, _Handed(willing))
+        state = self._rounds.setdefault(boxes.open, _RoundState(willing))
         while len(self._rounds) > ROUNDS_HELD_MAX:
             self._rounds.popitem(last=False)
-        if boxes.members not in handed.answers:
-            answer = self._answer(parts, opened, boxes, handed) if len(handed.answers) < QUORUMS_MAX else None
+        if boxes.members not in state.answers:
+            answer = self._answer(parts, opened, boxes, state) if len(state.answers) < QUORUMS_MAX else None
             if answer is None:
                 return []
-            handed.answers[boxes.members] = self.local.send(PeerId(boxes.open.signer), answer)
-        return [handed.answers[boxes.members]]
+            state.answers[boxes.members] = self.local.send(PeerId(boxes.open.signer), answer)
+        return [state.answers[boxes.members]]
 
     def allow(self, opened: Open, offer: Offer) -> bool:
         """True if the offer is for a mark that this node opened and showed, or its epoch does not seal marks."""
-        parts, handed = self.local.parts_of(opened.epoch), self._rounds.get(offer.open)
+        parts, state = self.local.parts_of(opened.epoch), self._rounds.get(offer.open)
         if parts is not None and not parts.key_epoch.seals_marks:
             return True
-        return handed is not None and (offer.transcript, offer.checked) in handed.shown
+        return state is not None and (offer.transcript, offer.checked) in state.shown
 
-    def _answer(self, parts: EpochParts, opened: Open, boxes: MarkBoxes, handed: _Handed) -> MarkAnswer | None:
-        """Returns None for too few boxes to check the mark while a live member could: one wrong part would probe the mark.
+    def _answer(self, parts: EpochParts, opened: Open, boxes: MarkBoxes, state: _RoundState) -> MarkAnswer | None:
+        """Returns the answer to the boxes; None if they are too few to check the mark although a living member could check it.
 
-        The coordinator repeats its boxes, so this node may see later than it who is gone.
+        One wrong part would then probe the mark. The coordinator repeats its boxes, so this node may learn later that the member
+        is gone.
         """
         name = MarkName(
             round=opened.round,
@@ -84,38 +85,38 @@ class OwnMarks:
             transcript=boxes.transcript,
             candidate=self.local.peer,
         )
-        signed, partials = self._unboxed(parts, name, boxes)
+        signed, partials = self._open_boxes(parts, name, boxes)
         unchecked = len(boxes.boxes) <= parts.key_epoch.threshold
         if unchecked and possible_checkers(parts.key_epoch, partials, self.local.cannot_check(opened.round)):
             return None
-        mark = _opened(parts, name, partials)
+        mark = _open_valid_partials(parts, name, partials)
         if mark is not None and not mark.checked and len(partials) < len(boxes.boxes):
             mark = None
         usable = tuple(signed[member] for member in sorted(partials))
         showing = MarkAnswer(round=opened.round, members=boxes.members, parts=usable, padding=bytes(PADDING_MIN_BYTES))
-        if mark is not None and is_marked(mark) and handed.willing:
-            handed.shown.add((boxes.transcript, mark.checked))
+        if mark is not None and is_marked(mark) and state.willing:
+            state.shown.add((boxes.transcript, mark.checked))
             return showing
         silent = structs.replace(showing, parts=(), disputed=mark is None)
         return structs.replace(silent, padding=bytes(PADDING_MIN_BYTES + len(encode(showing)) - len(encode(silent))))
 
-    def _unboxed(self, parts: EpochParts, name: MarkName, boxes: MarkBoxes) -> tuple[dict[int, Signed], dict[int, bytes]]:
+    def _open_boxes(self, parts: EpochParts, name: MarkName, boxes: MarkBoxes) -> tuple[dict[int, Signed], dict[int, bytes]]:
         """Returns the signed parts of the mark ``name`` and their partials, by member. Any other box is left out."""
         signed: dict[int, Signed] = {}
         partials: dict[int, bytes] = {}
         for box in boxes.boxes:
             try:
                 content = decode(self.local.identity.open(box), Signed)
-                found, part = read_part(self.local.cluster, parts.key_epoch, content)
+                part_name, part = read_part(self.local.cluster, parts.key_epoch, content)
             except Untrusted as error:
                 log.warning("round %s: a box is unreadable: %s", name.round.hex()[:8], error.message)
                 continue
-            if found == name:
+            if part_name == name:
                 signed[part.member], partials[part.member] = content, part.partial
         return signed, partials
 
 
-def _opened(parts: EpochParts, name: MarkName, partials: dict[int, bytes]) -> Opened | None:
+def _open_valid_partials(parts: EpochParts, name: MarkName, partials: dict[int, bytes]) -> Opened | None:
     """Opens the mark, taking malformed partials out of ``partials``. Returns None if the others are too few or disagree."""
     while True:
         try:

@@ -30,7 +30,7 @@ class WaitingOffers:
         """The waiting offers, each with its demand and until when that is waited for."""
 
     def on_offer(self, sender: PeerId, offer: Offer) -> Effects:
-        demand = self._needed(sender, offer)
+        demand = self._missing_demand(sender, offer)
         if demand is None:
             return self._take(sender, offer)
         self._waiting.setdefault((sender, offer), (demand, self.local.now() + self.local.settings.offer_s / 2))
@@ -38,25 +38,25 @@ class WaitingOffers:
             self._waiting.popitem(last=False)
         return [demand]
 
-    def on_content(self, wanted: Digest, content: bytes | None) -> Effects:
-        if content is None or not any(demand.digest == wanted for demand, _ in self._waiting.values()):
+    def on_content(self, digest: Digest, content: bytes | None) -> Effects:
+        if content is None or not any(demand.digest == digest for demand, _ in self._waiting.values()):
             return []
-        self.local.demands.keep(wanted, content)
-        return self._passed_on(lambda demand, _: demand.digest == wanted)
+        self.local.demands.keep(digest, content)
+        return self._pass_on(lambda demand, _: demand.digest == digest)
 
     def tick(self) -> Effects:
         """Asks again for demands that have not come."""
-        effects = self._passed_on(lambda _, until_s: self.local.now() > until_s)
+        effects = self._pass_on(lambda _, until_s: self.local.now() > until_s)
         return effects + [demand for demand, _ in self._waiting.values()]
 
-    def _passed_on(self, ready: Callable[[FetchContent, float], bool]) -> Effects:
-        going = [key for key, (demand, until_s) in self._waiting.items() if ready(demand, until_s)]
-        for key in going:
+    def _pass_on(self, is_ready: Callable[[FetchContent, float], bool]) -> Effects:
+        keys = [key for key, (demand, until_s) in self._waiting.items() if is_ready(demand, until_s)]
+        for key in keys:
             del self._waiting[key]
-        return [effect for sender, offer in going for effect in self._take(sender, offer)]
+        return [effect for sender, offer in keys for effect in self._take(sender, offer)]
 
-    def _needed(self, sender: PeerId, offer: Offer) -> FetchContent | None:
-        """Returns the fetch of the demand that has to come first; None also for an offer that is none."""
+    def _missing_demand(self, sender: PeerId, offer: Offer) -> FetchContent | None:
+        """Returns the fetch of the offer's demand; None if that is here or not needed, or if the offer is invalid."""
         try:
             opened = read_opening(offer.open, self.local.cluster, by=sender)
         except (SignatureInvalid, WireInvalid):

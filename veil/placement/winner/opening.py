@@ -17,7 +17,7 @@ from veil.objects.padded import matches_resources
 from veil.objects.sealing import demand_of
 from veil.placement.local import Local
 from veil.placement.ports import EpochParts
-from veil.placement.rules.eligibility import anchored
+from veil.placement.rules.eligibility import find_workload
 from veil.types import Digest, ObjectId, PeerId, Secret
 from veil.wire.codec import decode, sha256
 from veil.wire.objects import Demand, Resources, SealedPart
@@ -37,24 +37,24 @@ def is_member(local: Local, peer: PeerId, member: int) -> bool:
 
 
 def is_asked_for(local: Local, opened: Open, figures: Resources, key: Secret) -> bool:
-    """True if the round's demand is that of ``figures``, which ``key`` opened. In epochs of earlier versions nobody knows."""
-    of, parts = ObjectId(opened.object_id), local.parts_of(opened.epoch)
-    found = anchored(local.view, of)
-    if parts is None or found is None:
+    """True if the round's demand matches ``figures``, which ``key`` opened, or if its epoch is too old to check that."""
+    object_id, parts = ObjectId(opened.object_id), local.parts_of(opened.epoch)
+    workload = find_workload(local.view, object_id)
+    if parts is None or workload is None:
         return False
     if parts.encryptor.pads_demands:
         demand = local.demands.get(Digest(opened.demand))
-        return demand is not None and _is_of(demand, figures, parts, key)
+        return demand is not None and _padded_demand_matches(demand, figures, parts, key)
     if not parts.encryptor.repeats_demands:
         return True
     try:
-        made = demand_of(figures, of, parts.encryptor, Digest(found.envelope.resources), key)
+        expected = demand_of(figures, object_id, parts.encryptor, Digest(workload.envelope.resources), key)
     except LimitExceeded:
         return False
-    return sha256(made) == opened.demand
+    return sha256(expected) == opened.demand
 
 
-def _is_of(content: bytes, figures: Resources, parts: EpochParts, key: Secret) -> bool:
+def _padded_demand_matches(content: bytes, figures: Resources, parts: EpochParts, key: Secret) -> bool:
     try:
         return matches_resources(decode(content, Demand), figures, parts.encryptor, key)
     except Untrusted:

@@ -7,7 +7,7 @@ coordinator gets to hear the refusal itself: to the workload's owner it could on
 from typing import NamedTuple
 
 from veil.placement.local import Local
-from veil.placement.rules.eligibility import Anchored
+from veil.placement.rules.eligibility import AnchoredWorkload
 from veil.placement.settings import ROUNDS_HELD_MAX
 from veil.types import PeerId
 from veil.wire.datasets import dataset_digests
@@ -27,25 +27,28 @@ class OwnRules:
 
     def __init__(self, local: Local) -> None:
         self.local = local
-        self._given: dict[tuple[PeerId, bytes, int], _GivenRefusal] = {}
+        self._refusals: dict[tuple[PeerId, bytes, int], _GivenRefusal] = {}
 
-    def refusal(self, coordinator: PeerId, opened: Open, found: Anchored, needs: MachineNeeds) -> SiteRefusal | None:
+    def refusal(self, coordinator: PeerId, opened: Open, workload: AnchoredWorkload, needs: MachineNeeds) -> SiteRefusal | None:
         """Returns the rule that refuses the coordinator's offer; None if none does."""
         key = coordinator, opened.object_id, opened.generation
-        self._given.pop(key, None)
-        if (refusal := self._ask(found, needs)) is not None:
-            self._given[key] = _GivenRefusal(refusal, needs, self.local.now() + self.local.settings.round_s)
-        if len(self._given) > ROUNDS_HELD_MAX:
-            del self._given[next(iter(self._given))]
+        self._refusals.pop(key, None)
+        if (refusal := self._ask(workload, needs)) is not None:
+            self._refusals[key] = _GivenRefusal(refusal, needs, self.local.now() + self.local.settings.round_s)
+        if len(self._refusals) > ROUNDS_HELD_MAX:
+            del self._refusals[next(iter(self._refusals))]
         return refusal
 
-    def has_refused(self, coordinator: PeerId, opened: Open, found: Anchored) -> bool:
+    def has_refused(self, coordinator: PeerId, opened: Open, workload: AnchoredWorkload) -> bool:
         """True if the coordinator has lately heard a refusal, and the rules still refuse in the same words."""
-        given = self._given.get((coordinator, opened.object_id, opened.generation))
-        return given is not None and self.local.now() < given.until_s and self._ask(found, given.needs) == given.refusal
+        record = self._refusals.get((coordinator, opened.object_id, opened.generation))
+        return record is not None and self.local.now() < record.until_s and self._ask(workload, record.needs) == record.refusal
 
-    def _ask(self, found: Anchored, needs: MachineNeeds) -> SiteRefusal | None:
-        """The sealed needs have to name exactly the envelope's datasets, by which the committee let the workload ask here."""
-        if dataset_digests(self.local.cluster, needs.datasets) != found.envelope.datasets:
+    def _ask(self, workload: AnchoredWorkload, needs: MachineNeeds) -> SiteRefusal | None:
+        """Returns the rule that refuses the workload, if any.
+
+        Its sealed needs have to name exactly the envelope's datasets, because the committee admitted the round for those.
+        """
+        if dataset_digests(self.local.cluster, needs.datasets) != workload.envelope.datasets:
             return SiteRefusal(SiteRule.DATASET_MISUSED)
-        return self.local.traits.refuses(found.object_id, needs)
+        return self.local.traits.refuses(workload.object_id, needs)

@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 from veil.placement.effects import Effects
 from veil.placement.local import Local
-from veil.placement.rules.eligibility import anchored
+from veil.placement.rules.eligibility import find_workload
 from veil.placement.rules.ranking import shard_of
 from veil.placement.rules.rooms import Rooms
 from veil.types import Figures, ObjectId, ReplicaKey
@@ -26,9 +26,9 @@ class OwnerNews:
         self._size: Figures | None = None
         """The size of the owner's room at the last look; None while it was closed."""
         self._has_news = False
-        self._look_s = float("-inf")
+        self._check_s = float("-inf")
 
-    def asked(self, opened: Open) -> None:
+    def note_round(self, opened: Open) -> None:
         """Notes a round that this node has answered."""
         if self._rooms.is_in_own_part(workload := ObjectId(opened.object_id)):
             earlier = {key for key in self._asked.get(workload, ()) if key.generation == opened.generation}
@@ -39,13 +39,13 @@ class OwnerNews:
 
     def tick(self, holds: Callable[[ReplicaKey], bool]) -> Effects:
         """Returns the news that is due. ``holds`` is True for a replica that has its place on this node."""
-        if self.local.now() < self._look_s or self.local.traits.share() is None:
+        if self.local.now() < self._check_s or self.local.traits.share() is None:
             return []
-        self._look_s = self.local.now() + self.local.settings.renew_s
+        self._check_s = self.local.now() + self.local.settings.renew_s
         room, before = self._rooms.of_owner(), self._size
         self._size = None if room.closed else room.total
         for workload, keys in list(self._asked.items()):
-            if all(map(holds, keys)) or anchored(self.local.view, workload) is None:
+            if all(map(holds, keys)) or find_workload(self.local.view, workload) is None:
                 del self._asked[workload]
         if room.closed or not (self._has_news or self._size != before):
             return []

@@ -109,7 +109,9 @@ class OwnPads:
             return ""
         return "too few members of the committee hold this node's pads" if own else "this node's first pads are being made"
 
-    def tell(self, parts: EpochParts, free: Figures, score: float | None, *, optimistic: bool = False) -> RoundTelemetry | None:
+    def make_telemetry(
+        self, parts: EpochParts, free: Figures, score: float | None, *, optimistic: bool = False
+    ) -> RoundTelemetry | None:
         """Returns telemetry as :meth:`Encryptor.telemetry` does; None while an epoch with pads has none for this node.
 
         Raises FheUnavailable.
@@ -137,27 +139,28 @@ class OwnPads:
 
     def take(self, epoch: int) -> OwnPad | None:
         """Returns a pad that was never given out, and that enough members hold; None while there is none."""
-        if (found := self._next(self.local.parts_of(epoch))) is None:
+        if (unused := self._take_next(self.local.parts_of(epoch))) is None:
             return None
-        batch, place = found
+        batch, place = unused
         return OwnPad(batch.digest, place, batch.made.tables[place], batch.made.pads[place])
 
     def take_proven(self, epoch: int) -> ProvenPad | None:
         """Returns an unused pad for a demand, also of the next epoch, with proof for members that have lost the batch by then."""
-        parts = self.local.prepared(epoch)
-        if parts is None or (found := self._next(parts)) is None:
+        parts = self.local.parts_including_next(epoch)
+        if parts is None or (unused := self._take_next(parts)) is None:
             return None
-        (batch, place), made = found, found[0].made
+        batch, place = unused
+        made = batch.made
         signed = [(member, batch.holders.get(PeerId(peer))) for member, peer in enumerate(parts.key_epoch.committee, 1)]
         return ProvenPad(
             pad=made.pads[place],
             table=made.tables[place],
             seed=made.seeds[place],
-            path=proof_of([Digest(one) for one in made.digests], place),
+            path=proof_of([Digest(digest) for digest in made.digests], place),
             vouchers=tuple((member, voucher) for member, voucher in signed if voucher)[: parts.key_epoch.threshold],
         )
 
-    def _next(self, parts: EpochParts | None) -> tuple[_Batch, int] | None:
+    def _take_next(self, parts: EpochParts | None) -> tuple[_Batch, int] | None:
         for batch in self._batches:
             if parts is not None and batch.epoch == parts.key_epoch.epoch and batch.left and self._is_held(batch, parts):
                 batch.used += 1
@@ -174,7 +177,11 @@ class OwnPads:
             return []
         effects: Effects = []
         own = [batch for batch in self._batches if batch.epoch == parts.key_epoch.epoch]
-        if not self._making and self.local.now() >= self._again_s and all(2 * one.left <= len(one.made.pads) for one in own):
+        if (
+            not self._making
+            and self.local.now() >= self._again_s
+            and all(2 * batch.left <= len(batch.made.pads) for batch in own)
+        ):
             self._making = True
             effects.append(MakePads(parts.key_epoch.epoch))
         return effects + [effect for batch in own for effect in self._ask(batch, parts)]
@@ -199,10 +206,10 @@ class OwnPads:
                 batch.holders[peer] = voucher
 
     def _is_vouched(self, batch: _Batch, peer: PeerId, voucher: bytes) -> bool:
-        parts = self.local.prepared(batch.epoch)
+        parts = self.local.parts_including_next(batch.epoch)
         if parts is None or not parts.encryptor.pads_demands:
             return True
-        root = root_of([Digest(one) for one in batch.made.digests])
+        root = root_of([Digest(digest) for digest in batch.made.digests])
         try:
             verify_signature(voucher, self.local.cluster, PadsVoucher(maker=self.local.peer, root=root), by=peer)
         except SignatureInvalid:
@@ -216,16 +223,16 @@ class OwnPads:
         return holders > threshold or (holders == threshold and not self._is_waited_for(batch, parts))
 
     def _is_waited_for(self, batch: _Batch, parts: EpochParts) -> bool:
-        """True if members that do not hold it may yet."""
-        return bool(self._lacking(batch, parts)) and self.local.now() < batch.made_s + PATIENCE_S
+        """True if a living member lacks the batch, and still has time to fetch it."""
+        return bool(self._members_without(batch, parts)) and self.local.now() < batch.made_s + PATIENCE_S
 
-    def _lacking(self, batch: _Batch, parts: EpochParts) -> list[PeerId]:
-        """Returns members that are there and do not hold it."""
+    def _members_without(self, batch: _Batch, parts: EpochParts) -> list[PeerId]:
+        """Returns the living members that do not hold the batch."""
         committee = {PeerId(peer) for peer in parts.key_epoch.committee}
         return [peer for peer in sorted(committee - batch.holders.keys()) if not self.local.seems_gone(peer)]
 
     def _ask(self, batch: _Batch, parts: EpochParts) -> Effects:
-        lacking = self._lacking(batch, parts)
+        lacking = self._members_without(batch, parts)
         pause_s = min(max(ASKED_AGAIN_S, ASKED_AGAIN_SHARE * (batch.asked_s - batch.made_s)), ASKED_AGAIN_MAX_S)
         if not lacking or self.local.now() < batch.asked_s + pause_s:
             return []
@@ -234,6 +241,6 @@ class OwnPads:
 
     def _forget(self) -> Effects:
         """Drops batches that are used up, and those of epochs that are over."""
-        over = [batch for batch in self._batches if not batch.left or self.local.prepared(batch.epoch) is None]
+        over = [batch for batch in self._batches if not batch.left or self.local.parts_including_next(batch.epoch) is None]
         self._batches = [batch for batch in self._batches if batch not in over]
         return [DropContent(batch.digest) for batch in over]

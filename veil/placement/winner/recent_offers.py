@@ -34,7 +34,7 @@ class RecentOffers:
         self.local = local
         self._answers: dict[Question, _Answer] = {}
 
-    def answered(self, opened: Open, *, took: bool, refused_with: Figures | None) -> None:
+    def note_answer(self, opened: Open, *, took: bool, refused_with: Figures | None) -> None:
         """Notes an answer. Only a refusal that is the node's own doing belongs here: no coordinator may silence a node."""
         parts = self.local.parts_of(opened.epoch)
         if parts is None or not parts.key_epoch.seals_marks:

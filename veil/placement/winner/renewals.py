@@ -33,7 +33,7 @@ def bound_of(encoded: bytes) -> AnyBound:
 
 @dataclass(slots=True)
 class _End:
-    """Holds what was said of a replica that does not run here any more, and to whom it still has to be said."""
+    """Holds the last record of a replica that has stopped here, and the receivers that have not acknowledged it."""
 
     record: StatusRecord
     unheard: set[PeerId]
@@ -48,7 +48,7 @@ class RenewalSchedule:
         self.begun: set[ReplicaKey] = set()
         """The replicas of which a container may have started."""
         self.moving: frozenset[ReplicaKey] = frozenset()
-        """What this node runs and wants to be rid of."""
+        """The replicas that this node runs and wants other nodes to take over."""
         self.notices: Mapping[ReplicaKey, tuple[int, str]] = {}
         """When this node ends a guest (Unix seconds), and why."""
         self.details: Callable[[ReplicaKey], StatusDetails] = lambda key: StatusDetails()
@@ -62,13 +62,13 @@ class RenewalSchedule:
         self._moment_s = local.peer[0] / 256 * local.settings.renew_s
 
     def status_changed(self, key: ReplicaKey, status: InstanceStatus) -> None:
-        """Takes what the agent says; it goes out with the next renewal (at once where the settings say so)."""
+        """Records the agent's status. It goes out with the next renewal, or at once with ``renew_on_change``."""
         before = self._status.get(key)
         self._status[key] = status
         if status.has_begun:
             self.begun.add(key)
-        shown = (before.phase, before.ready, before.reason) if before else None
-        if self.local.settings.renew_on_change and shown != (status.phase, status.ready, status.reason):
+        previous = (before.phase, before.ready, before.reason) if before else None
+        if self.local.settings.renew_on_change and previous != (status.phase, status.ready, status.reason):
             self._due_s[key] = self.local.now()
 
     def move(self, keys: frozenset[ReplicaKey]) -> None:
@@ -171,7 +171,7 @@ class RenewalSchedule:
         self._ends = {key: end for key, end in self._ends.items() if now < end.until_s}
         return [SendStatus(peer, key, end.record) for key, end in self._ends.items() for peer in sorted(end.unheard)]
 
-    # who and what
+    # receivers and statuses
 
     def counts(self, binding: Binding, peer: PeerId) -> bool:
         """True if a reply of ``peer`` means anything: it is one of the shard's coordinators."""
@@ -201,7 +201,7 @@ class RenewalSchedule:
 def _with_notice(
     status: InstanceStatus, details: StatusDetails, deadline_s: int, why: str
 ) -> tuple[InstanceStatus, StatusDetails]:
-    """Only home nodes learn why. A replica that is not ready keeps its own reason."""
+    """Adds a notice to a status. Only home nodes learn its cause, and a replica that is not ready keeps its own reason."""
     notice = f"its node ends it by {rfc3339(deadline_s)}"
     public = "; ".join(filter(None, (notice, status.message)))[:REASON_MAX_CHARS]
     in_full = "; ".join(filter(None, (f"{notice}: {why}", details.message or status.message)))[:REASON_MAX_CHARS]

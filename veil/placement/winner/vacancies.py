@@ -12,7 +12,7 @@ from veil.placement.local import Local
 from veil.placement.log import takeovers
 from veil.placement.log.leaves import hash_of, key_of
 from veil.placement.ports import CapacityPort
-from veil.placement.rules.eligibility import Anchored, anchored
+from veil.placement.rules.eligibility import AnchoredWorkload, find_workload
 from veil.placement.rules.ranking import shard_of
 from veil.placement.rules.rooms import Rooms
 from veil.placement.winner.holdings import Holdings
@@ -27,22 +27,22 @@ from veil.wire.placement.takeovers import OfferedPlaces
 
 
 @dataclass(slots=True)
-class _Tenant:
+class _Occupant:
     """Holds what is noted of a replica while its template is the chain's. Times are monotonic."""
 
-    wishes: Hashable
+    constraints: Hashable
     overhead_bytes: int
     until_s: float
     """When a pool's place ends; infinite for a replica."""
-    is_well: bool = False
-    """True if it was ready when it last ran. Otherwise this node may be what ails it."""
+    was_ready: bool = False
+    """True if it was ready when it last ran. Otherwise this node may be the cause, and keeps no place for it."""
 
 
 @dataclass(slots=True)
 class _Vacancy:
     place: Bound
     figures: Figures
-    wishes: Hashable
+    constraints: Hashable
     heir: ObjectId
     until_s: float
 
@@ -58,71 +58,78 @@ class Vacancies:
         self._rooms = rooms
         self._holdings = holdings
         self._freed = freed
-        self._tenants: dict[ReplicaKey, _Tenant] = {}
+        self._occupants: dict[ReplicaKey, _Occupant] = {}
         self._vacant: dict[Digest, _Vacancy] = {}
-        """By the hash of their leaves."""
+        """The vacant places, by the hash of their leaves."""
         self._offer_s = 0.0
 
     # how a place falls vacant
 
     def status_changed(self, key: ReplicaKey, status: InstanceStatus) -> None:
-        """Takes the agent's word on a replica."""
-        if (tenant := self._tenants.get(key)) is not None and status.phase == "Running":
-            tenant.is_well = status.ready
+        """Notes the agent's status of a replica, and keeps its place if it has succeeded."""
+        if (occupant := self._occupants.get(key)) is not None and status.phase == "Running":
+            occupant.was_ready = status.ready
         if status.phase == "Succeeded":
             self._keep(key, has_succeeded=True)
 
-    def stopped(self, key: ReplicaKey) -> None:
-        """Takes the word that nothing of a replica runs, before its binding goes."""
+    def note_stopped(self, key: ReplicaKey) -> None:
+        """Keeps the place of a replica that has stopped, if it has an heir. Call it before the binding is removed."""
         self._keep(key, has_succeeded=False)
 
     def _keep(self, key: ReplicaKey, *, has_succeeded: bool) -> None:
-        binding, tenant = self._holdings.get(key), self._tenants.get(key)
-        if binding is None or tenant is None or binding.state == "reserved":
+        binding, occupant = self._holdings.get(key), self._occupants.get(key)
+        if binding is None or occupant is None or binding.state == "reserved":
             return
-        del self._tenants[key]
-        found, place = anchored(self.local.view, key.object_id), bound_of(binding.bound)
-        if found is None or not isinstance(place, Bound) or not (has_succeeded or tenant.is_well):
+        del self._occupants[key]
+        workload, place = find_workload(self.local.view, key.object_id), bound_of(binding.bound)
+        if workload is None or not isinstance(place, Bound) or not (has_succeeded or occupant.was_ready):
             return
-        if found.generation != key.generation:
-            heir = found.object_id if found.envelope.replicas and takeovers.wishes_of(found.envelope) == tenant.wishes else None
+        if workload.generation != key.generation:
+            heir = (
+                workload.object_id
+                if workload.envelope.replicas and takeovers.constraints_of(workload.envelope) == occupant.constraints
+                else None
+            )
         elif has_succeeded:
-            heir = found.object_id if takeovers.has_more_to_run(found.envelope) else takeovers.next_run_of(found)
+            heir = workload.object_id if takeovers.has_more_to_run(workload.envelope) else takeovers.next_run_of(workload)
         else:
             heir = None
-        if heir is not None and takeovers.can_take_over(found.envelope):
+        if heir is not None and takeovers.can_take_over(workload.envelope):
             is_small = takeovers.fits_place(decode(binding.resources, Resources).total(), takeovers.SMALL)
-            kept_s = self.local.settings.lease_s + (PLACE_KEPT_MAX_S if heir != found.object_id and is_small else 0)
-            vacancy = _Vacancy(place, _figures(binding, tenant), tenant.wishes, heir, self.local.now() + kept_s)
+            kept_s = self.local.settings.lease_s + (PLACE_KEPT_MAX_S if heir != workload.object_id and is_small else 0)
+            vacancy = _Vacancy(place, _figures(binding, occupant), occupant.constraints, heir, self.local.now() + kept_s)
             self._vacant[hash_of(place.leaf)], self._offer_s = vacancy, 0.0
             self._capacity.restore(_room_of(place), vacancy.figures)
 
-    def kept(self) -> list[tuple[ObjectId, Figures]]:
+    def kept_places(self) -> list[tuple[ObjectId, Figures]]:
         """Returns each vacant place's heir and size."""
         return [(vacancy.heir, vacancy.figures) for vacancy in self._vacant.values()]
 
     # how it is taken
 
-    def has(self, place: Bound, heir: Anchored) -> bool:
+    def has(self, place: Bound, heir: AnchoredWorkload) -> bool:
         """True if the place is free for a replica of ``heir``, whose size is not known yet."""
-        vacancy = self._of(place, heir)
-        return vacancy is not None and vacancy.wishes == takeovers.wishes_of(heir.envelope)
+        vacancy = self._find(place, heir)
+        return vacancy is not None and vacancy.constraints == takeovers.constraints_of(heir.envelope)
 
-    def fits(self, place: Bound, heir: Anchored, figures: Figures) -> bool:
+    def fits(self, place: Bound, heir: AnchoredWorkload, figures: Figures) -> bool:
         """True if the place is free, and no smaller than ``figures``."""
-        vacancy = self._of(place, heir)
+        vacancy = self._find(place, heir)
         return vacancy is not None and takeovers.fits_place(figures, vacancy.figures)
 
-    def _of(self, place: Bound, heir: Anchored) -> _Vacancy | None:
+    def _find(self, place: Bound, heir: AnchoredWorkload) -> _Vacancy | None:
         if (vacancy := self._vacant.get(hash_of(place.leaf))) is not None:
             return vacancy if vacancy.heir == heir.object_id else None
-        binding, tenant = self._holdings.get(key_of(place.leaf)), self._tenants.get(key_of(place.leaf))
-        if binding is None or tenant is None or tenant.until_s == float("inf") or not binding.bound:
+        binding, occupant = self._holdings.get(key_of(place.leaf)), self._occupants.get(key_of(place.leaf))
+        if binding is None or occupant is None or occupant.until_s == float("inf") or not binding.bound:
             return None
-        is_this = bound_of(binding.bound).leaf == place.leaf and namespace_of(place.leaf.object_id) == namespace_of(
-            heir.object_id
+        is_same_namespace = namespace_of(place.leaf.object_id) == namespace_of(heir.object_id)
+        matches = bound_of(binding.bound).leaf == place.leaf and is_same_namespace
+        return (
+            _Vacancy(place, _figures(binding, occupant), occupant.constraints, heir.object_id, occupant.until_s)
+            if matches
+            else None
         )
-        return _Vacancy(place, _figures(binding, tenant), tenant.wishes, heir.object_id, tenant.until_s) if is_this else None
 
     def use(self, place: Bound) -> Effects:
         """Frees the room of a place that fits, for the reservation that follows at once."""
@@ -135,12 +142,12 @@ class Vacancies:
 
     def free_for(self, heir: bytes) -> Figures:
         """Returns the room that a round may give a workload: what is free, and what is kept for it."""
-        room = self._rooms.of(ObjectId(heir))
+        room = self._rooms.of_workload(ObjectId(heir))
         return sum((vacancy.figures for vacancy in self._vacant.values() if vacancy.heir == heir and not room.closed), room.free)
 
     def give_up(self, heir: bytes) -> bool:
         """Frees what is kept for a workload whose replicas need that room in another form; True if there was any."""
-        kept = [one for one in self._vacant.values() if one.heir == heir]
+        kept = [vacancy for vacancy in self._vacant.values() if vacancy.heir == heir]
         for vacancy in kept:
             self._free(vacancy)
         return bool(kept)
@@ -153,36 +160,36 @@ class Vacancies:
     def tick(self) -> Effects:
         """Notes new replicas, ends what is over, and tells the coordinators of next runs."""
         now = self.local.now()
-        self._note_tenants()
+        self._note_occupants()
         for vacancy in list(self._vacant.values()):
-            if vacancy.heir != vacancy.place.leaf.object_id and anchored(self.local.view, vacancy.heir) is not None:
+            if vacancy.heir != vacancy.place.leaf.object_id and find_workload(self.local.view, vacancy.heir) is not None:
                 vacancy.until_s = min(vacancy.until_s, now + self.local.settings.lease_s)
             if now >= vacancy.until_s or not self._is_needed(vacancy):
                 self._free(vacancy)
-        over = [key for key, tenant in self._tenants.items() if now >= tenant.until_s]
+        over = [key for key, occupant in self._occupants.items() if now >= occupant.until_s]
         return [effect for key in over for effect in self._holdings.release(key)] + self._offer()
 
     def _is_needed(self, vacancy: _Vacancy) -> bool:
-        found = anchored(self.local.view, ObjectId(vacancy.place.leaf.object_id))
-        if found is None or not found.envelope.replicas:
+        workload = find_workload(self.local.view, ObjectId(vacancy.place.leaf.object_id))
+        if workload is None or not workload.envelope.replicas:
             return False
-        is_own_job = vacancy.heir == found.object_id and found.generation == vacancy.place.leaf.generation
-        return not is_own_job or takeovers.has_more_to_run(found.envelope)
+        is_own_job = vacancy.heir == workload.object_id and workload.generation == vacancy.place.leaf.generation
+        return not is_own_job or takeovers.has_more_to_run(workload.envelope)
 
-    def _note_tenants(self) -> None:
-        before, self._tenants = self._tenants, {}
+    def _note_occupants(self) -> None:
+        before, self._occupants = self._occupants, {}
         if not takeovers.are_allowed(self.local.view):
             return
-        self._tenants = {key: tenant for key, tenant in before.items() if self._holdings.get(key) is not None}
+        self._occupants = {key: occupant for key, occupant in before.items() if self._holdings.get(key) is not None}
         for binding in self._holdings.unfinished():
-            found = anchored(self.local.view, binding.object_id) if binding.key not in before else None
-            if found is not None and found.generation == binding.generation:
-                overhead_bytes = self.local.traits.overhead_bytes(found.envelope.selected_labels)
-                until_s = self.local.now() + takeovers.POOL_MAX_S if found.envelope.pool else float("inf")
-                self._tenants[binding.key] = _Tenant(takeovers.wishes_of(found.envelope), overhead_bytes, until_s)
+            workload = find_workload(self.local.view, binding.object_id) if binding.key not in before else None
+            if workload is not None and workload.generation == binding.generation:
+                overhead_bytes = self.local.traits.overhead_bytes(workload.envelope.selected_labels)
+                until_s = self.local.now() + takeovers.POOL_MAX_S if workload.envelope.pool else float("inf")
+                self._occupants[binding.key] = _Occupant(takeovers.constraints_of(workload.envelope), overhead_bytes, until_s)
 
     def _offer(self) -> Effects:
-        """Tells them ahead of the run, and again and again: the coordinator may change until then."""
+        """Offers vacant places to the coordinators of next runs. It repeats that, because the coordinator may change."""
         if self.local.now() < self._offer_s:
             return []
         self._offer_s = self.local.now() + self.local.settings.lease_s / 3
@@ -197,8 +204,8 @@ class Vacancies:
         ]
 
 
-def _figures(binding: Binding, tenant: _Tenant) -> Figures:
-    return decode(binding.resources, Resources).total(overhead_bytes=tenant.overhead_bytes)
+def _figures(binding: Binding, occupant: _Occupant) -> Figures:
+    return decode(binding.resources, Resources).total(overhead_bytes=occupant.overhead_bytes)
 
 
 def _room_of(place: Bound) -> ReplicaKey:

@@ -19,7 +19,7 @@ class RoundsQuestion(Message, frozen=True, tag="veil/rounds-question.1"):
 
 
 class RoundNote(Message, frozen=True, tag="veil/round-note.1"):
-    """Describes one round, as :class:`veil.placement.coordinator.notes.Noted` does."""
+    """Describes one round, as :class:`veil.placement.coordinator.notes.RoundSummary` does."""
 
     round: Bytes16
     generation: UInt

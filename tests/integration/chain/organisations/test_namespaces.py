@@ -19,7 +19,7 @@ from veil.identity import Identity
 from veil.node.instances.claims import kept_data
 from veil.node.instances.replicas import desired_instances
 from veil.node.view import NodeView
-from veil.placement.rules.eligibility import anchored
+from veil.placement.rules.eligibility import find_workload
 from veil.settings.loading import write_settings
 from veil.store.journal import Binding
 from veil.types import Generation
@@ -88,7 +88,7 @@ async def test_nothing_of_an_expelled_organisation_runs_until_its_namespace_has_
             with closing(await read_registry(alpha.chain)) as projection:
                 names = [instance.namespace for instance in desired_instances(bindings, projection, caught_up=True).values()]
                 view = NodeView(projection, lambda: None)
-                assert [binding.namespace for binding in bindings if anchored(view, binding.object_id)] == names
+                assert [binding.namespace for binding in bindings if find_workload(view, binding.object_id)] == names
                 assert len(kept_data(projection).homes) == len(bindings)
                 return names
 

@@ -21,7 +21,7 @@ from veil.lending.stored import read_terms
 from veil.lending.terms import WHATEVER_IS_FREE
 from veil.node.lending.capability import LendingCapability
 from veil.node.roles.capability import RolesCapability
-from veil.placement.rules.eligibility import anchored
+from veil.placement.rules.eligibility import find_workload
 from veil.store.rows import OrganisationRow
 from veil.wire.codec import encode
 from veil.wire.steering import Steering
@@ -102,7 +102,7 @@ async def test_the_owners_work_keeps_its_room_and_gets_no_notice(here):
 
 
 async def test_a_forced_drain_ends_a_daemon_set_unless_the_node_is_uncordoned(here):
-    envelope = structs.replace(anchored(here.node.state.view, HELLO).envelope, steering=Steering(every_node=True))
+    envelope = structs.replace(find_workload(here.node.state.view, HELLO).envelope, steering=Steering(every_node=True))
     here.world.anchor("Workload", HELLO, encode(envelope))
     await here.become("Cordoned")
     assert "and stay: default/hello-1-2" in await here.veil("node drain here")

@@ -14,7 +14,7 @@ from veil.lending.terms import Terms
 from veil.node.draining import Draining
 from veil.node.lending.reclaiming import LendingNode, Reclaiming
 from veil.placement.ports import Asker
-from veil.placement.rules.eligibility import anchored
+from veil.placement.rules.eligibility import find_workload
 from veil.placement.settings import LAN
 from veil.types import NOTHING, rfc3339
 from veil.wire.placement.rounds import InstanceStatus
@@ -41,7 +41,7 @@ class Lender:
             status=lambda: "Active",
             clock=local.clock,
             guests=self.guests,
-            steering=lambda workload: anchored(local.view, workload).envelope.steering,
+            steering=lambda workload: find_workload(local.view, workload).envelope.steering,
         )
         node = LendingNode(guests=self.guests, placement=service, draining=self.draining, meter=Mock(), busy_slots=tuple)
         self.reclaiming, self.change = Reclaiming(node), self.guests.lending.change

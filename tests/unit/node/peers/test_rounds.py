@@ -6,7 +6,7 @@ from tests.unit.node.world import HELLO, World
 from veil.errors import MeshUnavailable
 from veil.identity import Identity
 from veil.node.peers.rounds import ROUNDS, MeshRounds
-from veil.placement.coordinator.notes import ROUNDS_NOTED_MAX, Noted, Notes
+from veil.placement.coordinator.notes import ROUNDS_NOTED_MAX, RoundHistory, RoundSummary
 from veil.types import Epoch, Generation, ObjectId, RoundId
 from veil.wire.codec import encode
 from veil.wire.peers.round_notes import NOTES_MAX, RoundsQuestion
@@ -14,8 +14,8 @@ from veil.wire.peers.round_notes import NOTES_MAX, RoundsQuestion
 pytestmark = pytest.mark.looptime
 
 
-def noted(number: int, outcome: str = "Placed", *, of: ObjectId = HELLO) -> Noted:
-    return Noted(
+def noted(number: int, outcome: str = "Placed", *, of: ObjectId = HELLO) -> RoundSummary:
+    return RoundSummary(
         round=RoundId(number.to_bytes(16, "big")),
         object_id=of,
         generation=Generation(1),
@@ -30,12 +30,12 @@ def noted(number: int, outcome: str = "Placed", *, of: ObjectId = HELLO) -> Note
     )
 
 
-def source(world: World, identity: Identity, notes: Notes) -> MeshRounds:
+def source(world: World, identity: Identity, notes: RoundHistory) -> MeshRounds:
     return MeshRounds(
         identity=identity,
         mesh=world.network.mesh(identity.peer_id),
         view=world.view,
-        noted=notes.of,
+        noted=notes.rounds_of,
         coordinators=lambda of: (world.identity.peer_id, world.other.peer_id),
     )
 
@@ -48,8 +48,8 @@ async def world() -> World:
     return world
 
 
-def keeping(*rounds: Noted) -> Notes:
-    notes = Notes()
+def keeping(*rounds: RoundSummary) -> RoundHistory:
+    notes = RoundHistory()
     for one in rounds:
         notes.keep(one)
     return notes
@@ -80,6 +80,6 @@ async def test_nobody_else_is_told(world: World) -> None:
 
 async def test_memory_and_answers_have_an_end(world: World) -> None:
     notes = keeping(*(noted(number) for number in range(ROUNDS_NOTED_MAX + 10)))
-    assert (len(notes.of(HELLO)), notes.of(HELLO)[0].opened_s) == (ROUNDS_NOTED_MAX, 10)
+    assert (len(notes.rounds_of(HELLO)), notes.rounds_of(HELLO)[0].opened_s) == (ROUNDS_NOTED_MAX, 10)
     found = await source(world, world.identity, notes).rounds("default", "hello")
     assert (len(found), found[0]["candidates"]) == (NOTES_MAX, 3)

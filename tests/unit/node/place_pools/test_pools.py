@@ -11,7 +11,7 @@ from veil.node.place_pools import capability
 from veil.node.place_pools.plan import PLACES_MAX, REPLICAS_MAX, WaitingWorkload, envelope_for, pools_of, share_out, size_for
 from veil.node.place_pools.pool import PlacePool, PoolHost
 from veil.placement import reasons
-from veil.placement.log.takeovers import POOL_MAX_S, wishes_of
+from veil.placement.log.takeovers import POOL_MAX_S, constraints_of
 from veil.placement.settings import LAN
 from veil.types import ReplicaKey
 from veil.wire.needs import ContainerResources
@@ -70,7 +70,7 @@ def test_a_place_fits_each_replica_and_the_pool_asks_what_they_ask():
     workloads = [waiting("a", 2, 200, 64 * MIB, node_selector={"zone": "a"}), waiting("b", 1, 70, 200 * MIB)]
     size, envelope = size_for(workloads).total(), envelope_for(workloads, bytes(16))
     assert (size.cpu_milli, size.memory_bytes, envelope.replicas) == (200, 200 * MIB, 3)
-    assert wishes_of(envelope) == wishes_of(workloads[0].envelope)
+    assert constraints_of(envelope) == constraints_of(workloads[0].envelope)
     assert b"!pool" in encode_envelope(envelope), "a node that does not know pools must not take it for a workload"
 
 
@@ -155,7 +155,7 @@ async def test_replicas_that_wait_before_the_home_node_has_read_their_workloads_
     node.work.placement.local.random.bytes = bytes
     node.state.follower.standstill = None
     node.state.contents.resources = AsyncMock(return_value=ALIKE[0].resources)
-    monkeypatch.setattr(capability, "anchored", lambda view, of: read.get(of))
+    monkeypatch.setattr(capability, "find_workload", lambda view, of: read.get(of))
     monkeypatch.setattr(capability, "are_allowed", lambda view: True)
     home = capability.PlacePoolsCapability(node)
     (report,) = node.work.placement.follow_queue.call_args.args

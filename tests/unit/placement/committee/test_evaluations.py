@@ -3,7 +3,7 @@
 import pytest
 
 from tests.unit.placement.simulator.table import Table
-from veil.placement.committee.evaluations import Due, EvaluationQueue
+from veil.placement.committee.evaluations import EvaluationQueue, QueuedRound
 from veil.placement.coordinator.pace import RoundPace
 from veil.placement.effects import Evaluate
 from veil.placement.settings import ROUNDS_AT_ONCE, WAIT_SHARE
@@ -29,8 +29,8 @@ class Bench:
         self.count += 1
         round = RoundId(b"%016d" % self.count)
         evaluate = Evaluate(round, 1, "default-choose-4", b"", ())
-        due = Due(coordinator, self.count, self.clock.time_s + self.patience_s, evaluate)
-        return self.evaluations.take(due, whatever=whatever)
+        due = QueuedRound(coordinator, self.count, self.clock.time_s + self.patience_s, evaluate)
+        return self.evaluations.add(due, force=whatever)
 
     def do(self, seconds):
         """The number of the round that is evaluated next, None for none."""
@@ -38,7 +38,7 @@ class Bench:
         if evaluate is None:
             return None
         self.clock.time_s += seconds
-        self.evaluations.ended(evaluate.round)
+        self.evaluations.note_end(evaluate.round)
         return int(evaluate.round)
 
 
@@ -68,9 +68,9 @@ def test_whoever_had_no_turn_is_taken_on_although_another_has_filled_the_queue(b
 def test_what_cannot_be_done_in_time_any_more_is_told_before_its_turn(bench):
     for _ in range(10):
         bench.ask(b"a")
-    assert bench.evaluations.late() == [], "nothing is known of how long it takes"
+    assert bench.evaluations.drop_late() == [], "nothing is known of how long it takes"
     bench.do(3.0)
-    assert [int(round) for round in bench.evaluations.late()] == [6, 7, 8, 9, 10]
+    assert [int(round) for round in bench.evaluations.drop_late()] == [6, 7, 8, 9, 10]
     assert [bench.do(3.0) for _ in range(5)] == [2, 3, 4, 5, None]
 
 
@@ -86,7 +86,7 @@ def test_a_machine_that_stood_still_goes_on_afterwards(bench):
     bench.ask(b"a")
     bench.do(3600.0)
     assert bench.ask(b"a")
-    assert bench.evaluations.late() == []
+    assert bench.evaluations.drop_late() == []
     assert bench.do(1.0) == 2
 
 
@@ -100,11 +100,11 @@ def test_a_coordinator_rests_when_it_was_turned_away_and_begins_with_one(bench):
     pace = RoundPace(bench.local)
     assert pace.allows(ROUNDS_AT_ONCE - 1)
     assert not pace.allows(ROUNDS_AT_ONCE)
-    pace.turned_away()
+    pace.back_off()
     assert not pace.allows(0)
     bench.clock.time_s += WAIT_SHARE * bench.patience_s
     assert (pace.allows(0), pace.allows(1)) == (True, False)
-    pace.decided()
+    pace.speed_up()
     assert pace.allows(1)
 
 

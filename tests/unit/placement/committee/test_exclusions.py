@@ -337,7 +337,7 @@ def test_nobody_fills_a_member_s_memory_with_telemetry_to_pass_on(table):
         for other in range(4):
             table.make_telemetry(other, table.round)
         asked.give_telemetry()
-    assert len(asked.member._signed) == TELEMETRY_PASSED_MAX
+    assert len(asked.member._signed_telemetry) == TELEMETRY_PASSED_MAX
 
 
 def test_only_what_a_decision_needs_is_passed_on(table):

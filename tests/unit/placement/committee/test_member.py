@@ -15,7 +15,7 @@ from veil.monitoring import metrics
 from veil.placement import reasons
 from veil.placement.committee import checks
 from veil.placement.effects import Evaluate
-from veil.placement.rules.eligibility import anchored, beacon_order
+from veil.placement.rules.eligibility import beacon_order, find_workload
 from veil.store.journal import Journal
 from veil.types import Epoch, RoundId
 from veil.wire.codec import sha256
@@ -212,7 +212,7 @@ def test_a_scaled_workload_is_placed_by_its_template_s_generation_and_block(tabl
     table.view.add(*table.workload.rows(generation=4, block=FIRST_BLOCK + 3, template=(1, FIRST_BLOCK)))
     request = table.request()
     seed = hashlib.sha256(b"block %d" % FIRST_BLOCK).digest()
-    found = anchored(table.view, table.workload.id)
+    found = find_workload(table.view, table.workload.id)
     assert (found.generation, found.block, found.seed) == (1, FIRST_BLOCK, seed)
     assert open_signed(request.open, CLUSTER, Open).candidates == beacon_order(seed, table.round, table.peers)
     asked = Asked(table)

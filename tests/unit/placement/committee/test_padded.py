@@ -262,7 +262,7 @@ def test_demands_of_the_next_epoch_are_made_before_it_takes_over(tmp_path):
     for one in (local, member):
         parts = parts_of(following, one.peer, ENCODING)
         one.next_epoch = lambda parts=parts: parts
-    own, made = OwnPads(local), local.prepared(2).encryptor.make_pads(maker(CLUSTER, HOME.peer_id))
+    own, made = OwnPads(local), local.parts_including_next(2).encryptor.make_pads(maker(CLUSTER, HOME.peer_id))
     batch = sha256(made.content)
     own.on_made(2, batch, made)
     held, question = HeldPads(member, PadFiles(tmp_path)), PadsQuestion(epoch=2, batch=batch)

@@ -53,7 +53,7 @@ def running_on(world):
 
 
 def answer_of(world):
-    (answer,) = {known.answer for node in world.nodes for known in node.core.trials._known.values()}
+    (answer,) = {known.answer for node in world.nodes for known in node.core.trials._answers.values()}
     return answer.places, answer.reason
 
 

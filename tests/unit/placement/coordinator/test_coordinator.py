@@ -156,7 +156,7 @@ def left_after(table, core, reason, **failed):
     """The only open round fails for ``reason``, and what the coordinator does then."""
     (round,) = core.coordinator._rounds.values()
     round._fail(RoundFailure(reason, **failed))
-    return core._shown(core.coordinator._after(round))
+    return core._report_locally(core.coordinator._collect_results(round))
 
 
 def test_when_none_fits_the_next_round_rounds_in_favour_of_fitting_and_then_it_waits(table):

@@ -148,12 +148,12 @@ def test_another_leaf_is_signed_in_a_term_by_who_has_given_the_first_holder_up(t
     request, proof, chosen, _ = asked(table, first)
     assert second.answer(request, first)
     lost = countersigned(table, request.leaves[0])
-    second.leases.heard(chosen[0], Renew(bound=lost, status=InstanceStatus(phase="Running")))
+    second.leases.record_renewal(chosen[0], Renew(bound=lost, status=InstanceStatus(phase="Running")))
     other = msgspec.structs.replace(request, winner=chosen[1], place=1, leaves=(leaf_of(table, proof, chosen[1], salt=b"t"),))
     assert second.answer(other, first) == []
     second.local.liveness.dead.add(chosen[0])
     table.clock.time_s += second.local.settings.lease_s
-    assert second.leases.expired()
+    assert second.leases.drop_expired()
     assert second.answer(other, first)
     third = msgspec.structs.replace(other, leaves=(leaf_of(table, proof, chosen[1], salt=b"u"),))
     assert second.answer(third, first) == [], "once: its holder was not heard yet"
@@ -166,7 +166,7 @@ def test_on_standby_each_role_takes_signatures_only_if_it_finds_itself_that_the_
     second.local.standby.stands = True
     assert second.answer(request, first)
     signed = countersigned(table, request.leaves[0])
-    second.local.standby.look()
+    second.local.standby.refresh()
     assert is_bound(second.local, signed, final=True), "what was under way goes on"
     table.clock.time_s += SETTLE_LEASES * second.local.settings.lease_s
     assert not is_bound(second.local, signed, final=True)
@@ -233,9 +233,9 @@ def test_nothing_is_signed_behind_an_append_that_the_other_did_not_know(table, f
 def test_nothing_is_signed_for_a_replica_that_another_node_holds(table, first, second):
     request, proof, chosen, _ = asked(table, first)
     held = countersigned(table, leaf_of(table, proof, chosen[1], salt=b"t"))
-    second.leases.heard(chosen[1], Renew(bound=held, status=InstanceStatus(phase="Running")))
+    second.leases.record_renewal(chosen[1], Renew(bound=held, status=InstanceStatus(phase="Running")))
     assert second.answer(request, first) == []
-    second.leases.heard(chosen[1], Renew(bound=held, status=InstanceStatus(phase="Running"), moving=True))
+    second.leases.record_renewal(chosen[1], Renew(bound=held, status=InstanceStatus(phase="Running"), moving=True))
     assert second.answer(request, first), "one that is to move is taken over"
 
 
@@ -250,10 +250,10 @@ def test_a_signature_that_the_disk_does_not_keep_is_not_given(table, first, seco
 
 def test_leaves_that_nobody_signs_in_time_go_to_the_log(table, first):
     _, _, chosen, _ = asked(table, first)
-    assert first.signatures.overdue() == []
+    assert first.signatures.take_overdue() == []
     assert first.signatures.keys
     table.clock.time_s += first.local.settings.countersign_s
-    (late,) = first.signatures.overdue()
+    (late,) = first.signatures.take_overdue()
     assert late.accepted.leaf.peer == chosen[0]
     assert not first.signatures.keys
 
@@ -326,7 +326,7 @@ def test_one_honest_coordinator_ends_what_two_liars_have_signed_twice(table):
     for order in (renewals, renewals[::-1]):
         honest = Coordinator(table, 2)
         for renew in order:
-            honest.leases.heard(PeerId(renew.bound.leaf.peer), renew)
+            honest.leases.record_renewal(PeerId(renew.bound.leaf.peer), renew)
         replies = [honest.leases.reply(renew, acting=False, informed=False) for renew in renewals]
         told.add(tuple(reply.reason for reply in replies))
     assert told in ({("", reasons.SUPERSEDED)}, {(reasons.SUPERSEDED, "")})
@@ -340,13 +340,13 @@ def test_who_was_given_up_does_not_come_back_beside_its_successor(table, first, 
         Renew(bound=countersigned(table, leaf_of(table, proof, peer, salt=bytes([salt]))), status=running)
         for peer, salt in zip(chosen[:2], salts, strict=True)
     )
-    first.leases.heard(chosen[0], lost)
+    first.leases.record_renewal(chosen[0], lost)
     first.local.liveness.dead.add(chosen[0])
     table.clock.time_s += first.local.settings.lease_s
-    first.leases.expired()
+    first.leases.drop_expired()
     first.leases.begin(successor.bound)
     assert first.leases.reply(lost, acting=True, informed=True).reason == reasons.SUPERSEDED
-    assert not first.leases.heard(chosen[0], lost)
+    assert not first.leases.record_renewal(chosen[0], lost)
     assert first.leases.reply(successor, acting=True, informed=True).keep
 
 
@@ -354,17 +354,17 @@ def test_a_lease_goes_on_when_its_leaf_is_appended(table, first):
     leaf = leaf_of(table, decided(table)[0], table.peers[3])
     signed, bound = countersigned(table, leaf), make_bound(table.shard, 1, [leaf], 0)
     running = InstanceStatus(phase="Running")
-    assert first.leases.heard(table.peers[3], Renew(bound=signed, status=running))
-    assert first.leases.unappended() == [signed]
+    assert first.leases.record_renewal(table.peers[3], Renew(bound=signed, status=running))
+    assert first.leases.unappended_proofs() == [signed]
     first.leases.begin(bound)
     (lease,) = first.leases.all().values()
     assert (lease.renewed, lease.status, lease.bound) == (True, running, bound)
-    assert first.leases.heard(table.peers[3], Renew(bound=signed, status=running)), "its node has not seen the block yet"
-    assert first.leases.unappended() == []
+    assert first.leases.record_renewal(table.peers[3], Renew(bound=signed, status=running)), "its node has not seen the block yet"
+    assert first.leases.unappended_proofs() == []
     assert first.leases.reply(Renew(bound=signed, status=running), acting=True, informed=True).keep
     table.view.append(table.shard, 1, bytes(32), sender=f"operator-{table.ranks[1]}")
-    first.leases.heard(table.peers[3], Renew(bound=signed, status=running))
-    assert first.leases.unappended() == [signed], "the log has another append there"
+    first.leases.record_renewal(table.peers[3], Renew(bound=signed, status=running))
+    assert first.leases.unappended_proofs() == [signed], "the log has another append there"
 
 
 def test_the_key_of_a_template_is_given_out_for_two_signatures():
@@ -421,14 +421,14 @@ def test_it_says_what_binds_it_to_whoever_asks(table, winner):
     renewed = winner.holdings.on_bound(winner.coordinator, signed)
     peers = {effect.peer for effect in renewed if isinstance(effect, SendStatus)}
     assert {table.peers[rank] for rank in table.ranks[:3]} <= peers
-    (told,) = winner.holdings.told(winner.coordinator, [ShardEnd(shard=table.shard, sequence=0)]).records
+    (told,) = winner.holdings.answer_roll_call(winner.coordinator, [ShardEnd(shard=table.shard, sequence=0)]).records
     assert told.report.bound == signed
 
 
 def test_who_said_that_it_holds_nothing_is_bound_by_the_log_alone(table, winner):
     winner.offer()
     leaf = winner.leaf()
-    winner.holdings.told(table.peers[table.ranks[1]], [ShardEnd(shard=table.shard, sequence=0)])
+    winner.holdings.answer_roll_call(table.peers[table.ranks[1]], [ShardEnd(shard=table.shard, sequence=0)])
     (reply,) = winner.answers(winner.holdings.on_bound(winner.coordinator, countersigned(table, leaf)))
     assert reply == Decline(round=table.round, replicas=(0,), reason=reasons.RELEASED)
     assert winner.holdings.bindings() == []

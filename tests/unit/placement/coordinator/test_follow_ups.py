@@ -93,7 +93,7 @@ def test_a_node_that_had_its_turn_steps_back_for_those_of_a_worse_priority(world
     assert (placed[:5], sorted(placed[5:]), world.marks) == ([1] * 5, [0, 1, 1], [5, 2])
     world.run(settled_s=0.0)
     assert (world.held, world.marks) == (placed, [5, 2])
-    noted = [one.outcome for node in world.nodes for one in node.core.coordinator.notes.of(world.workloads[0].id)]
+    noted = [one.outcome for node in world.nodes for one in node.core.coordinator.notes.rounds_of(world.workloads[0].id)]
     assert noted == ["Placed", "Placed"]
 
 
@@ -222,7 +222,7 @@ def test_a_full_disk_is_not_reported_as_a_lack_of_room(world_of):
 
 
 def test_spoilt_boxes_are_not_reported_as_a_lack_of_room(world_of, monkeypatch):
-    monkeypatch.setattr(releases, "_box", lambda local, partial, candidate: b"spoilt")
+    monkeypatch.setattr(releases, "_seal_box", lambda local, partial, candidate: b"spoilt")
     world = world_of([8] * 3, 1)
     assert (sum(world.placed()), world.waiting) == (0, {reasons.DECRYPTION_DISPUTED})
 

@@ -90,7 +90,7 @@ def test_in_a_week_a_group_takes_its_grant_and_half_of_the_hourly_limit(marks):
 @pytest.fixture
 def holding(monkeypatch):
     """A world whose coordinator holds all four places, a winner, and its place."""
-    monkeypatch.setattr(GroupSearches, "_look_at", lambda self, search: [])
+    monkeypatch.setattr(GroupSearches, "_advance", lambda self, search: [])
     ranks = group("ranks", 4)
     world = calm(ranks)
     world.until(lambda: len(world.places(ranks)) == 4)

@@ -73,7 +73,7 @@ def test_waiting_leaves_are_appended_in_one_batch(table):
 def test_a_leaf_decided_before_another_s_append_is_dropped(table):
     local, appends = appends_of(table)
     appends.add(WaitingLeaf(accepted(table, local, leaf_of(table)), 0))
-    appends.news = 1
+    appends.foreign_appends = 1
     assert appends.next(1) == []
     assert ReplicaKey(table.workload.id, 1, 0) not in appends
 
@@ -137,11 +137,11 @@ def test_a_lease_lives_by_renewals_and_ends_by_silence(table):
     local = table.local(table.coordinator)
     leases = LeaseTable(local)
     bound = landed(table, local, leaf_of(table))
-    assert leases.heard(table.peers[3], renew_of(table, bound))
+    assert leases.record_renewal(table.peers[3], renew_of(table, bound))
     table.clock.time_s += local.settings.lease_s
-    assert leases.expired() == []
+    assert leases.drop_expired() == []
     local.liveness.dead.add(table.peers[3])
-    assert leases.expired() == [ReplicaKey(table.workload.id, 1, 0)]
+    assert leases.drop_expired() == [ReplicaKey(table.workload.id, 1, 0)]
 
 
 def test_a_renewal_that_was_verified_before_vouches_for_nothing_else(table):
@@ -149,22 +149,22 @@ def test_a_renewal_that_was_verified_before_vouches_for_nothing_else(table):
     leases, bound = LeaseTable(local), landed(table, local, leaf_of(table))
     signed = table.local(3).sign(renew_of(table, bound))
     for _ in range(3):
-        assert leases.heard(holder, leases.opened(holder, signed))
+        assert leases.record_renewal(holder, leases.open_renewal(holder, signed))
     assert leases.repeats == 2
     for sender, forged in ((table.peers[2], signed), (holder, structs.replace(signed, signature=bytes(64)))):
         with pytest.raises(SignatureInvalid):
-            leases.opened(sender, forged)
-    assert not leases.heard(holder, renew_of(table, structs.replace(bound, proof=(bytes(32),))))
+            leases.open_renewal(sender, forged)
+    assert not leases.record_renewal(holder, renew_of(table, structs.replace(bound, proof=(bytes(32),))))
     table.view.append(table.shard, 1, bytes(32), sender=f"operator-{table.coordinator}")
-    assert not leases.heard(holder, leases.opened(holder, signed)), "a reorg has replaced its append"
+    assert not leases.record_renewal(holder, leases.open_renewal(holder, signed)), "a reorg has replaced its append"
 
 
 def test_a_silent_node_that_is_alive_is_given_more_time_but_not_forever(table):
     local = table.local(table.coordinator)
     leases = LeaseTable(local)
-    leases.heard(table.peers[3], renew_of(table, landed(table, local, leaf_of(table))))
+    leases.record_renewal(table.peers[3], renew_of(table, landed(table, local, leaf_of(table))))
     table.clock.time_s += 3 * local.settings.lease_s
-    assert len(leases.expired()) == 1
+    assert len(leases.drop_expired()) == 1
 
 
 def test_of_two_holders_the_later_append_wins(table):
@@ -172,9 +172,9 @@ def test_of_two_holders_the_later_append_wins(table):
     leases = LeaseTable(local)
     old = landed(table, local, leaf_of(table, 3), 1)
     new = landed(table, local, leaf_of(table, 2, salt=b"t"), 2)
-    assert leases.heard(table.peers[3], renew_of(table, old))
-    assert leases.heard(table.peers[2], renew_of(table, new))
-    assert not leases.heard(table.peers[3], renew_of(table, old))
+    assert leases.record_renewal(table.peers[3], renew_of(table, old))
+    assert leases.record_renewal(table.peers[2], renew_of(table, new))
+    assert not leases.record_renewal(table.peers[3], renew_of(table, old))
     assert leases.reply(renew_of(table, old), acting=False, informed=False).reason == reasons.SUPERSEDED
     assert leases.reply(renew_of(table, new), acting=True, informed=True).keep
 
@@ -183,10 +183,10 @@ def test_a_renewal_of_another_s_binding_or_without_its_append_counts_for_nothing
     local = table.local(table.coordinator)
     leases = LeaseTable(local)
     bound = landed(table, local, leaf_of(table))
-    assert not leases.heard(table.peers[2], renew_of(table, bound))
+    assert not leases.record_renewal(table.peers[2], renew_of(table, bound))
     del table.view.logs[table.shard]
     assert not leaf_is_appended(local, bound)
-    assert not leases.heard(table.peers[3], renew_of(table, bound))
+    assert not leases.record_renewal(table.peers[3], renew_of(table, bound))
     assert leases.reply(renew_of(table, bound), acting=True, informed=True).keep
 
 
@@ -231,7 +231,7 @@ def test_attempts_are_spaced_out_exponentially_up_to_a_limit(table):
     ((entry,),) = backlog.due()
     pauses = []
     for _ in range(12):
-        backlog.later([entry], "as it is")
+        backlog.back_off([entry], "as it is")
         pauses.append(entry.due_s - table.clock.time_s)
     assert pauses[0] < 2 * local.settings.backoff_min_s
     assert pauses == sorted(pauses) or max(pauses) <= 1.25 * local.settings.backoff_max_s

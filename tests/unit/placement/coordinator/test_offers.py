@@ -28,54 +28,54 @@ def test_filling_gives_all_to_the_first_and_moves_what_it_refuses_on():
     offers = Offers(NODES[:3], [0, 1, 2], FILL)
     assert offers.next() == [("a", (0, 1, 2))]
     assert offers.next() == []
-    offers.answered("a", (0,))
+    offers.note_answer("a", (0,))
     assert offers.next() == [("b", (1, 2))]
-    offers.answered("b", (1, 2))
-    assert offers.over
-    assert offers.left == []
+    offers.note_answer("b", (1, 2))
+    assert offers.is_over
+    assert offers.unplaced == []
     assert offers.refused == {"a"}
 
 
 def test_spreading_gives_one_to_each_and_begins_again():
     offers = Offers(NODES[:3], range(5), SPREAD)
     assert offers.next() == [("a", (0, 3)), ("b", (1, 4)), ("c", (2,))]
-    offers.answered("a", (0, 3))
-    offers.answered("b", ())
+    offers.note_answer("a", (0, 3))
+    offers.note_answer("b", ())
     assert offers.next() == [("a", (1, 4))]
-    offers.answered("c", (2,))
+    offers.note_answer("c", (2,))
     assert offers.next() == []
-    offers.answered("a", (1,))
+    offers.note_answer("a", (1,))
     assert offers.next() == [("c", (4,))]
 
 
 def test_a_refused_replica_goes_to_the_node_with_the_fewest():
     offers = Offers(NODES[:3], range(4), SPREAD)
     assert offers.next() == [("a", (0, 3)), ("b", (1,)), ("c", (2,))]
-    offers.answered("a", (0, 3))
-    offers.answered("b", (1,))
-    offers.answered("c", ())
+    offers.note_answer("a", (0, 3))
+    offers.note_answer("b", (1,))
+    offers.note_answer("c", ())
     assert offers.next() == [("b", (2,))]
 
 
 def test_replicas_that_are_to_be_apart_never_share_a_node():
     offers = Offers(NODES[:2], range(3), APART)
     assert offers.next() == [("a", (0,)), ("b", (1,))]
-    offers.answered("a", (0,))
-    offers.answered("b", (1,))
+    offers.note_answer("a", (0,))
+    offers.note_answer("b", (1,))
     assert offers.next() == []
-    assert offers.over
-    assert offers.left == [2]
+    assert offers.is_over
+    assert offers.unplaced == [2]
 
 
 def test_no_more_nodes_see_the_resources_than_replicas_and_refusals_need():
     assert shown_max(1) == OFFERS_MAX
     offers, asked = Offers(NODES, [0], FILL), []
-    while not offers.over:
+    while not offers.is_over:
         ((peer, _),) = offers.next()
         asked.append(peer)
-        offers.answered(peer, ())
+        offers.note_answer(peer, ())
     assert asked == NODES[:OFFERS_MAX]
-    assert offers.left == [0]
+    assert offers.unplaced == [0]
 
 
 def test_a_withdrawn_replica_is_not_offered_any_more():
@@ -90,7 +90,7 @@ def test_whatever_nodes_answer_no_replica_is_with_two_of_them(manner):
         dice = random.Random(seed)
         nodes = NODES[: dice.randint(1, 6)]
         offers, held, under_way, steps = Offers(nodes, range(dice.randint(1, 8)), manner), {}, [], 0
-        while not offers.over:
+        while not offers.is_over:
             steps += 1
             assert steps < 100, seed
             under_way += offers.next()
@@ -99,8 +99,8 @@ def test_whatever_nodes_answer_no_replica_is_with_two_of_them(manner):
             for replica in accepted:
                 assert held.setdefault(replica, peer) == peer, seed
             assert not any(set(replicas) & set(other) for _, other in under_way), seed
-            offers.answered(peer, accepted)
-        assert sorted([*held, *offers.left]) == sorted({*held, *offers.left}), seed
+            offers.note_answer(peer, accepted)
+        assert sorted([*held, *offers.unplaced]) == sorted({*held, *offers.unplaced}), seed
         if manner is APART:
             assert len(set(held.values())) == len(held), seed
 
@@ -121,7 +121,7 @@ def test_one_more_than_the_threshold_is_asked_where_there_is_one():
 def test_the_quorum_is_enlarged_once_by_one():
     quorum = Quorum(2, [1, 2, 3, 4, 5])
     quorum.begin()
-    quorum.give(given(1, quorum.asked))
+    quorum.add_answer(given(1, quorum.asked))
     assert quorum.enlarge()
     assert quorum.asked == (1, 2, 3, 4)
     assert quorum.missing == {1, 2, 3, 4}
@@ -131,8 +131,8 @@ def test_the_quorum_is_enlarged_once_by_one():
 def test_what_was_given_for_another_quorum_or_not_asked_does_not_count():
     quorum = Quorum(2, [1, 2, 3])
     quorum.begin()
-    assert not quorum.give(given(1, (1, 2)))
-    assert not quorum.give(given(4, quorum.asked))
+    assert not quorum.add_answer(given(1, (1, 2)))
+    assert not quorum.add_answer(given(4, quorum.asked))
     assert not quorum.withhold(4)
     assert quorum.missing == {1, 2, 3}
 
@@ -141,9 +141,9 @@ def test_members_that_evaluate_alike_are_counted_together():
     quorum = Quorum(2, [1, 2, 3])
     quorum.begin()
     for member in (1, 3):
-        quorum.give(given(member, quorum.asked))
-    quorum.give(given(2, quorum.asked, evaluation=b"f" * 32))
+        quorum.add_answer(given(member, quorum.asked))
+    quorum.add_answer(given(2, quorum.asked, evaluation=b"f" * 32))
     assert list(quorum.agreeing) == [1, 3]
     assert quorum.differing == {2}
-    assert quorum.enough
-    assert not quorum.whole
+    assert quorum.can_decrypt
+    assert not quorum.is_unanimous

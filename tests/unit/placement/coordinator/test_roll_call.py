@@ -48,12 +48,12 @@ def test_once_everybody_has_answered_the_coordinator_knows(table):
     assert {peer: end in ends for peer, ends in asking.asked().items()} == dict.fromkeys(table.peers, True)
     assert asking.asked() == {}, "asked again at once"
     for peer in (asking.local.peer, *asking.others[1:]):
-        asking.shards.heard_all_of(peer, [end])
+        asking.shards.note_roll_answer(peer, [end])
     assert not asking.knows()
     asking.pass_s(asking.local.settings.bound_retry_s)
     again = asking.asked()
     assert [peer for peer, ends in again.items() if end in ends] == asking.others[:1]
-    asking.shards.heard_all_of(asking.others[0], [end])
+    asking.shards.note_roll_answer(asking.others[0], [end])
     assert asking.knows()
 
 
@@ -63,9 +63,9 @@ def test_a_coordinator_asks_itself_too(table):
     end = ShardEnd(shard=table.shard, sequence=1)
     assert asking.local.peer in asking.asked()
     for peer in asking.others:
-        asking.shards.heard_all_of(peer, [end])
+        asking.shards.note_roll_answer(peer, [end])
     assert not asking.knows()
-    asking.shards.heard_all_of(asking.local.peer, [end])
+    asking.shards.note_roll_answer(asking.local.peer, [end])
     assert asking.knows()
 
 
@@ -73,7 +73,7 @@ def test_an_answer_from_before_an_append_does_not_count(table):
     asking = Asking(table)
     asking.another_appends(2)
     for peer in table.peers:
-        asking.shards.heard_all_of(peer, [ShardEnd(shard=table.shard, sequence=1)])
+        asking.shards.note_roll_answer(peer, [ShardEnd(shard=table.shard, sequence=1)])
     assert not asking.knows()
 
 
@@ -88,7 +88,7 @@ def test_who_is_silent_is_listened_to_for_a_lease_and_who_was_gone_for_one_is_no
     asking.another_appends(2)
     assert not asking.knows()
     for peer in (asking.local.peer, *asking.others[1:]):
-        asking.shards.heard_all_of(peer, [ShardEnd(shard=table.shard, sequence=2)])
+        asking.shards.note_roll_answer(peer, [ShardEnd(shard=table.shard, sequence=2)])
     assert asking.knows()
 
 
@@ -99,5 +99,5 @@ def test_nobody_counts_as_gone_to_a_node_that_was_cut_off(table):
     asking.pass_s(asking.local.settings.lease_s * 2)
     asking.local.cut_off = lambda: False
     asking.pass_s(asking.local.settings.lease_s / 2)
-    asking.shards.heard_all_of(asking.local.peer, [ShardEnd(shard=table.shard, sequence=1)])
+    asking.shards.note_roll_answer(asking.local.peer, [ShardEnd(shard=table.shard, sequence=1)])
     assert not asking.knows()

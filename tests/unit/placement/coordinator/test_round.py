@@ -39,11 +39,11 @@ def test_a_round_offers_to_the_first_winner_and_asks_for_its_keys(table):
     assert {key.winner for key in keys} == {offer[0]}
     assert offer[1].checked
     opened.answer(offer[0], accept_of(table, 0))
-    (accepted,) = opened.round.accepted()
+    (accepted,) = opened.round.take_accepted()
     assert accepted.leaf.peer == offer[0]
     assert accepted.leaf.checked
     assert opened.round.over
-    assert opened.round.failed is None
+    assert opened.round.failure is None
 
 
 def ended(outcome):
@@ -58,13 +58,13 @@ def test_how_a_round_ended_is_counted_once(table):
     opened.answer(winner, accept_of(table, 0))
     opened.round.end()
     assert ended("Placed") == placed + 1
-    assert (opened.round.noted.outcome, list(opened.round.noted.steps_ms)) == ("Placed", ["committed", "decided", "accepted"])
+    assert (opened.round.summary.outcome, list(opened.round.summary.steps_ms)) == ("Placed", ["committed", "decided", "accepted"])
     other = Opened(table)
     table.clock.time_s += 60
     other.round.tick()
     other.round.tick()
     assert ended("NoCandidates") == empty + 1
-    assert (other.round.noted.outcome, other.round.noted.message) == ("NoCandidates", "no candidate sent a commitment")
+    assert (other.round.summary.outcome, other.round.summary.message) == ("NoCandidates", "no candidate sent a commitment")
     Opened(table).round.end()
     assert ended("Abandoned") == void + 1
 
@@ -82,7 +82,7 @@ def test_a_refusal_moves_to_the_next_and_after_three_the_round_is_over(table):
         Exclusion(peer=peer, reason=reasons.REFUSED, round=table.round, word=table.signed(number, decline_of(table, 0)))
         for peer, number in sorted((peer, table.peers.index(peer)) for peer in refused)
     )
-    assert opened.round.failed == RoundFailure(reasons.CAPACITY_SHORT, "the chosen nodes did not accept it", without=without)
+    assert opened.round.failure == RoundFailure(reasons.CAPACITY_SHORT, "the chosen nodes did not accept it", without=without)
 
 
 def test_what_a_node_does_not_take_goes_to_the_next(table):
@@ -93,7 +93,7 @@ def test_what_a_node_does_not_take_goes_to_the_next(table):
     assert second != first
     assert replicas == (1,)
     opened.answer(second, accept_of(table, 1))
-    assert [(one.leaf.replica, one.leaf.peer) for one in opened.round.accepted()] == [(0, first), (2, first), (1, second)]
+    assert [(one.leaf.replica, one.leaf.peer) for one in opened.round.take_accepted()] == [(0, first), (2, first), (1, second)]
     assert opened.round.over
 
 
@@ -109,7 +109,7 @@ def test_a_withdrawn_replica_is_not_appended_and_the_last_one_ends_the_round(tab
     ((first, _),) = offers(opened.release(opened.commit_all()))
     opened.round.withdraw(opened.round.open.key_of(1))
     opened.answer(first, accept_of(table, 0, 1))
-    assert [one.leaf.replica for one in opened.round.accepted()] == [0]
+    assert [one.leaf.replica for one in opened.round.take_accepted()] == [0]
     alone = Opened(table)
     alone.round.withdraw(alone.round.open.key_of(0))
     assert alone.round.over
@@ -123,7 +123,7 @@ def test_an_acceptance_by_another_than_the_one_offered_is_nothing(table):
     opened.answer(winner, accept_of(table, 1))
     wrong = msgspec.structs.replace(accept_of(table, 0), salts=(b"s" * 32, b"t" * 32))
     opened.answer(winner, wrong)
-    assert opened.round.accepted() == []
+    assert opened.round.take_accepted() == []
     assert not opened.round.over
 
 
@@ -143,7 +143,7 @@ def test_a_decision_that_nobody_checks_is_none_while_somebody_could(table):
     opened.release(opened.commit_all()[:2])
     table.clock.time_s += opened.local.settings.release_s
     assert offers(opened.take(opened.round.tick())) == []
-    assert opened.round.failed.reason == reasons.COMMITTEE_BUSY
+    assert opened.round.failure.reason == reasons.COMMITTEE_BUSY
 
 
 def test_without_the_member_that_checks_the_decision_goes_on_unchecked(table):
@@ -153,7 +153,7 @@ def test_without_the_member_that_checks_the_decision_goes_on_unchecked(table):
     table.clock.time_s += opened.local.settings.check_s
     ((winner, _),) = offers(opened.take(opened.round.tick()))
     opened.answer(winner, accept_of(table, 0))
-    (accepted,) = opened.round.accepted()
+    (accepted,) = opened.round.take_accepted()
     assert not accepted.leaf.checked
     assert opened.round.silent == {3}
 
@@ -167,8 +167,8 @@ def test_too_few_answers_end_the_round(table, gone, reason):
     table.dead |= set(others) if gone else set()
     table.clock.time_s += 60
     sent = opened.take(opened.round.tick())
-    assert opened.round.failed.reason == reason
-    assert not opened.round.failed.turned_away, "it may have cost a decision"
+    assert opened.round.failure.reason == reason
+    assert not opened.round.failure.turned_away, "it may have cost a decision"
     assert opened.round.silent == {table.peers.index(peer) + 1 for peer in others}
     assert sent == [(peer, Over(round=table.round)) for peer in others], "nobody waits for them any more"
 
@@ -184,7 +184,7 @@ def test_a_busy_committee_ends_the_round_before_anybody_works_for_it(table):
     opened.commit_all()
     assert busy(opened, 0) == []
     assert busy(opened, 2) == [(table.peers[1], Over(round=table.round))]
-    assert opened.round.failed.turned_away
+    assert opened.round.failure.turned_away
 
 
 def test_one_member_that_is_behind_is_asked_again_when_another_has_evaluated(table):
@@ -207,7 +207,7 @@ def test_a_member_that_is_always_busy_leaves_the_decision_unchecked(table):
     opened.release(requests[:1])
     assert busy(opened, 2) == [], "asked twice, and not a third time"
     assert offers(opened.release(requests[1:2])) == []
-    assert opened.round.failed.reason == reasons.COMMITTEE_BUSY
+    assert opened.round.failure.reason == reasons.COMMITTEE_BUSY
 
 
 def test_a_member_whose_answer_is_not_needed_any_more_hears_so(table):
@@ -247,8 +247,8 @@ def test_members_are_asked_for_the_keys_of_an_unchecked_decision_until_they_see_
 def test_a_lie_at_two_of_three_places_nothing(table):
     opened = Opened(table)
     opened.release(opened.commit_all(), lie_of={1: 0})
-    assert opened.round.failed.reason == reasons.DECRYPTION_DISPUTED
-    assert opened.round.accepted() == []
+    assert opened.round.failure.reason == reasons.DECRYPTION_DISPUTED
+    assert opened.round.take_accepted() == []
     (transcript,) = opened.kept
     assert len(transcript.partials) == 3, "the wrong one among them, for whoever finds out whose it is"
 
@@ -257,13 +257,13 @@ def test_a_malformed_partial_counts_as_none(table):
     opened = Opened(table)
     requests = opened.commit_all()
     assert offers(opened.release(requests, spoil={2})) == []
-    assert opened.round.failed.reason == reasons.DECRYPTION_DISPUTED
+    assert opened.round.failure.reason == reasons.DECRYPTION_DISPUTED
 
 
 def test_a_member_that_evaluates_differently_does_not_count(table):
     opened = Opened(table)
     assert offers(opened.release(opened.commit_all(), other_class={3})) == []
-    assert opened.round.failed.reason == reasons.EVALUATION_DIFFERS
+    assert opened.round.failure.reason == reasons.EVALUATION_DIFFERS
 
 
 def test_who_did_not_deliver_is_left_out_of_the_next_round(table):
@@ -272,7 +272,7 @@ def test_who_did_not_deliver_is_left_out_of_the_next_round(table):
     withheld = Withheld(round=table.round, reason=reasons.TELEMETRY_MISSING, peers=(table.peers[3],))
     for number in range(3):
         opened.round.on_withheld(table.peers[number], withheld, table.signed(number, withheld))
-    (why,) = opened.round.failed.without
+    (why,) = opened.round.failure.without
     assert (why.peer, why.reason, why.round) == (table.peers[3], reasons.TELEMETRY_MISSING, table.round)
     assert why.word == table.signed(0, withheld), "in the first member's words"
 
@@ -286,7 +286,7 @@ def test_where_one_member_withholds_another_checks(table, committee):
     opened.round.on_withheld(table.peers[0], withheld, table.signed(0, withheld))
     larger = opened.release(requests[1:])
     if committee == 3:
-        assert [why.peer for why in opened.round.failed.without] == [table.peers[3]]
+        assert [why.peer for why in opened.round.failure.without] == [table.peers[3]]
         return
     assert [peer for peer, _ in larger] == table.peers
     opened.round.on_withheld(table.peers[0], withheld, table.signed(0, withheld))
@@ -304,7 +304,7 @@ def test_a_round_without_commitments_is_over(table):
     assert opened.round.tick() == [], "they are asked once"
     table.clock.time_s += 60
     opened.round.tick()
-    assert opened.round.failed.reason == reasons.NO_CANDIDATES
+    assert opened.round.failure.reason == reasons.NO_CANDIDATES
 
 
 def test_no_log_line_has_a_figure(table, caplog):

@@ -16,7 +16,7 @@ from veil.placement import reasons
 from veil.placement.coordinator.waiting.search import NODES_WATCHED_MAX, SLICES_PER_RETRY, RoomSearch, next_slice
 from veil.placement.ports import Asker
 from veil.placement.rules.draws import CandidateDraws
-from veil.placement.rules.eligibility import anchored
+from veil.placement.rules.eligibility import find_workload
 from veil.wire import compatibility
 from veil.wire.codec import sha256
 from veil.wire.objects import encode_envelope, read_envelope
@@ -50,7 +50,9 @@ def draws_among(nodes, own, *, fewest=8, data=()):
     view.least, view.fewest, view.of = compatibility.SLICED_DRAWS.since, fewest, Asker(frozenset({"0xowner"}))
     workload = Workload("web", 3, SMALL, [identity_of(0).peer_id], 1, places=tuple(place_of(peers[number]) for number in data))
     view.add(*workload.rows())
-    return peers, CandidateDraws(view=view, found=anchored(view, workload.id), term=1, able=peers, places=16, replicas=(0, 1, 2))
+    return peers, CandidateDraws(
+        view=view, workload=find_workload(view, workload.id), term=1, able=peers, places=16, replicas=(0, 1, 2)
+    )
 
 
 @pytest.mark.long(in_ci=True)
@@ -121,9 +123,9 @@ def test_a_node_that_goes_is_a_reason_to_try_again_only_in_a_small_cluster(world
     world = world_of([0] * 4, 1)
     view, coordinator = world.nodes[0].view, world.nodes[0].core.coordinator
     view.node_rows = [node_row(number, sha256(b"%d" % number)) for number in range(nodes)]
-    before = coordinator._setting(world.keys[0])
+    before = coordinator._circumstances(world.keys[0])
     view.node_rows = view.node_rows[1:]
-    assert (coordinator._setting(world.keys[0]) != before) == is_news
+    assert (coordinator._circumstances(world.keys[0]) != before) == is_news
 
 
 def with_steering(**steering):

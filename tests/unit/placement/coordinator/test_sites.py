@@ -224,7 +224,7 @@ def test_a_node_that_may_not_be_asked_alone_is_not_named(world_of):
 def test_a_trial_counts_the_sites_that_would_accept(world_of):
     world = world_of(study(3, trial=True), THREE, refusing={3: NOT_APPROVED}, settings=SETTINGS)
     world.wait(30)
-    (answer,) = {known.answer for node in world.nodes for known in node.core.trials._known.values()}
+    (answer,) = {known.answer for node in world.nodes for known in node.core.trials._answers.values()}
     assert (answer.places, answer.reason) == (2, "ImageNotApproved")
 
 
@@ -235,5 +235,5 @@ def test_a_trial_waits_for_a_site_that_is_still_checking_although_another_refuse
     world.wait(25)
     del world.refusing[4]
     world.wait(25)
-    (answer,) = {known.answer for node in world.nodes for known in node.core.trials._known.values()}
+    (answer,) = {known.answer for node in world.nodes for known in node.core.trials._answers.values()}
     assert (answer.places, answer.reason) == (1, "ImageNotApproved")

@@ -53,14 +53,14 @@ def on_receipt(node, kind, hear):
 
 def on_sending(node, kind, instead):
     """Sends what ``instead(peer, message)`` returns, pairs of a peer and a message, in place of each message of ``kind``."""
-    shown, local = node.core._shown, node.core.local
+    shown, local = node.core._report_locally, node.core.local
 
     def changed(effect):
         is_round = isinstance(effect, Send) and effect.protocol == ROUND
         message = read(node.peer, encode(effect.message)) if is_round else None
         return [local.send(*one) for one in instead(effect.peer, message)] if isinstance(message, kind) else [effect]
 
-    node.core._shown = lambda effects: [one for effect in shown(effects) for one in changed(effect)]
+    node.core._report_locally = lambda effects: [one for effect in shown(effects) for one in changed(effect)]
 
 
 def read(sender, payload):

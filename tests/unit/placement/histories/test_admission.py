@@ -143,7 +143,7 @@ def test_rounds_wait_out_a_silent_member_side_by_side(monkeypatch, evaluation_s)
 def test_a_coordinator_that_states_rounds_that_it_does_not_have_stops_nobody(monkeypatch):
     world = burst(monkeypatch, 2.0, workloads=60)
     liar = world.nodes[7]
-    liar.core.coordinator.queue.tell = lambda *arguments: []
+    liar.core.coordinator.queue.report = lambda *arguments: []
 
     def lie(number):
         told = RoundQueue(number=number, rounds=tuple(b"%016d" % (8 * (number // 20) + one) for one in range(8)), waiting=9)
@@ -172,7 +172,7 @@ def test_an_organisation_with_several_coordinators_stops_nobody(monkeypatch, lie
     for node in world.nodes:
         node.view.node_rows = [replace(row, origin="liar") if row.peer in peers else row for row in node.view.node_rows]
     for liar in liars:
-        liar.core.coordinator.queue.tell = lambda *arguments: []
+        liar.core.coordinator.queue.report = lambda *arguments: []
 
     def speak(step):
         for number, fields in lie(step).items():

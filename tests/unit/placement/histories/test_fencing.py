@@ -21,7 +21,7 @@ from tests.unit.placement.histories.accidents import (
 from tests.unit.placement.simulator.doubles import use_cheap_signatures
 from tests.unit.placement.simulator.nodes import HISTORIES, NODE, SETTINGS, seeds
 from veil.placement.settings import DEV, LAN, PRESETS, SILENT_LEASES
-from veil.placement.winner.fencing import FENCE_LEASES, ChainSight, Tenure, is_fenced
+from veil.placement.winner.fencing import FENCE_LEASES, ChainFreshness, Tenure, is_fenced
 from veil.types import ReplicaKey
 from veil.wire.codec import encode
 from veil.wire.objects import Body
@@ -309,28 +309,28 @@ def storm(seed):
 def test_a_word_clears_what_was_appended_before_it():
     tenure = Tenure(fenced=True, cleared=0, alone_s=100.0)
     assert tenure.permit == "go on"
-    tenure.look(1, 115.0, 115.0, 10.0)
+    tenure.update(1, 115.0, 115.0, 10.0)
     assert tenure.permit == "go on"
     tenure.confirm(1, 114.0, 10.0)
     assert tenure.permit == "start"
-    tenure.look(1, 200.0, 200.0, 10.0)
-    tenure.look(1, 219.0, 200.0, 10.0)
+    tenure.update(1, 200.0, 200.0, 10.0)
+    tenure.update(1, 219.0, 200.0, 10.0)
     assert tenure.permit == "start", "until then the log had nothing new"
-    tenure.look(1, 220.0, 200.0, 10.0)
+    tenure.update(1, 220.0, 200.0, 10.0)
     assert tenure.permit == "end"
     tenure.confirm(1, 220.0, 10.0)
     assert tenure.permit == "start"
 
 
 def test_the_first_blocks_after_a_gap_are_old_ones():
-    sight = ChainSight(0.0, gap_s=10.0, settle_s=2.0)
-    sight.look(1, 1.0)
+    sight = ChainFreshness(0.0, gap_s=10.0, settle_s=2.0)
+    sight.update(1, 1.0)
     assert sight.read_s < 0
-    sight.look(2, 3.0)
+    sight.update(2, 3.0)
     assert sight.read_s == 3.0
-    sight.look(3, 60.0)
+    sight.update(3, 60.0)
     assert sight.read_s < 0
-    sight.look(4, 62.0)
+    sight.update(4, 62.0)
     assert sight.read_s == 62.0
 
 

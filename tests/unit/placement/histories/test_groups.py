@@ -243,7 +243,7 @@ def test_of_two_groups_that_want_the_last_places_one_starts():
 @pytest.mark.long(in_ci=True)
 def test_twin_that_waits_for_room_and_keeps_its_places(monkeypatch):
     def keeps(self, found, reason, message):
-        self._host.backlog.later(self._missing(found), None)
+        self._host.backlog.back_off(self._unbound_entries(found), None)
         return []
 
     monkeypatch.setattr(searches.GroupSearches, "_give_up", keeps)
@@ -286,7 +286,7 @@ def test_a_group_that_waits_keeps_to_its_share_of_the_hourly_limit():
 
 def never_ends(monkeypatch):
     """A coordinator that asks to keep its places for ever, and never binds them."""
-    monkeypatch.setattr(searches.GroupSearches, "_look_at", lambda self, search: [])
+    monkeypatch.setattr(searches.GroupSearches, "_advance", lambda self, search: [])
 
 
 @pytest.mark.long(in_ci=True)
@@ -342,8 +342,8 @@ def dying(seed, step, fallen_s):
 def slow_to_bind(node):
     """The first coordinator holds its places until it has asked once to keep them."""
     groups = node.core.coordinator.groups
-    look = groups._look_at
-    groups._look_at = lambda search: look(search) if node.world.now > (search.held_since_s or 0) + 1.5 else []
+    look = groups._advance
+    groups._advance = lambda search: look(search) if node.world.now > (search.held_since_s or 0) + 1.5 else []
 
 
 @pytest.mark.long(in_ci=True)

@@ -221,7 +221,7 @@ def ignores(monkeypatch, *, looks):
         def on_commit(self, signer, commit, signed):
             effects = [] if signer == victim else super().on_commit(signer, commit, signed)
             silent = self.phase is Phase.COMMITTING and set(self.open.candidates) - set(self._commits) == {victim}
-            return effects + (self._close() if silent and not looks else [])
+            return effects + (self._close_commits() if silent and not looks else [])
 
         def _look_for_commits(self):
             return super()._look_for_commits() if looks else []

@@ -98,7 +98,7 @@ def seals_to_one_node(monkeypatch):
 
 def keeps_all_marks(monkeypatch):
     transcript = MarkReading.transcript
-    monkeypatch.setattr(MarkReading, "transcript", lambda reading, offered: transcript(reading, reading.chosen()))
+    monkeypatch.setattr(MarkReading, "transcript", lambda reading, offered: transcript(reading, reading.chosen_nodes()))
 
 
 @pytest.mark.parametrize(

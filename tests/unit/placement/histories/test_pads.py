@@ -22,7 +22,7 @@ def _cheap(monkeypatch):
 def test_a_peaceful_cluster_places_everything_once_its_pads_are_held():
     world = World(1, faults=NoFaults(), quiet_at=0, encoding=PADDED)
     world.run(until_s=40, settled_s=1)
-    assert all(node.core.member._padded or not node.core.member._telemetry for node in world.nodes)
+    assert all(node.core.member._pad_names or not node.core.member._telemetry for node in world.nodes)
 
 
 @pytest.mark.long(in_ci=True)

@@ -115,8 +115,8 @@ def test_a_confidential_workload_is_handed_over():
 
 def believes_its_append(node):
     """Takes its append for the word that nobody else holds the replica, as if no holder had been left."""
-    reserved = node.core.holdings.reserved
-    node.core.holdings.reserved = lambda binding, held=False: reserved(binding)
+    reserved = node.core.holdings.add_reservation
+    node.core.holdings.add_reservation = lambda binding, held=False: reserved(binding)
 
 
 def forgets_who_held(node):
@@ -149,7 +149,7 @@ def appends_what_is_stale(node):
     """Takes no notice of others' appends, and when it meets one, appends behind it."""
     all_ranks_act(node)
     never_listens(node)
-    node.core.coordinator._stale = lambda shard: None
+    node.core.coordinator._void_stale_rounds = lambda shard: None
     answer, next_ = ShardAppends.on_answer, ShardAppends.next
 
     def on_append(shard, sequence, outcome):
@@ -158,15 +158,15 @@ def appends_what_is_stale(node):
         if outcome == "conflict" and flight is not None:
             appends._flight, appends._queue = None, flight.batch + appends._queue
             return []
-        return node.core.coordinator._landed(shard, answer(appends, sequence, outcome))
+        return node.core.coordinator._finish_append(shard, answer(appends, sequence, outcome))
 
     def next_append(shard):
-        appends = node.core.coordinator._shard(shard)
-        appends._queue = [replace(waiting, base=appends.news) for waiting in appends._queue]
+        appends = node.core.coordinator._appends_of(shard)
+        appends._queue = [replace(waiting, base=appends.foreign_appends) for waiting in appends._queue]
         return next_(appends, node.view.log(shard)[-1].sequence if node.view.log(shard) else 0)
 
     node.core.coordinator.on_append = on_append
-    node.core.coordinator._next = next_append
+    node.core.coordinator._append_next = next_append
 
 
 def starts_on_old_knowledge(node):
@@ -176,11 +176,11 @@ def starts_on_old_knowledge(node):
 def forgets_leases(node):
     announces_nothing(node)
     node.core.coordinator.leases.get = lambda key: None
-    node.core.coordinator.leases.staying = lambda found: []
+    node.core.coordinator.leases.staying_replicas = lambda found: []
 
 
 def never_replaces(node):
-    node.core.leases.expired = list
+    node.core.leases.drop_expired = list
 
 
 def never_stops(node):
@@ -191,7 +191,7 @@ def keeps_silent(node):
     """Answers a roll call as if it held nothing."""
     announces_nothing(node)
     holdings = node.core.holdings
-    told = holdings.told
+    told = holdings.answer_roll_call
 
     def nothing(asker, ends):
         held, holdings._held = holdings._held, {}
@@ -200,7 +200,7 @@ def keeps_silent(node):
         finally:
             holdings._held = held
 
-    holdings.told = nothing
+    holdings.answer_roll_call = nothing
 
 
 def forgets_its_promises(node):
@@ -351,7 +351,7 @@ def test_a_round_is_decided_once_whatever_its_coordinator_opens_under_its_name()
 
 
 def counts_no_candidates(node):
-    node.core.member._over_budget = lambda entry, case: None
+    node.core.member._check_budgets = lambda entry, case: None
 
 
 @pytest.mark.long

@@ -106,7 +106,7 @@ def test_what_a_node_had_retired_is_shown_there_once_another_coordinator_has_pla
     ]
     for node in stand_ins:
         node.core.leases.retire(key)
-        node.core.leases.has_gone(key)
+        node.core.leases.note_gone(key)
         node.reports.shown.clear()
     world.run(until_s=world.now - world.began + 2 * SETTINGS.renew_s, settled_s=1e9, must_settle=False)
     assert stand_ins

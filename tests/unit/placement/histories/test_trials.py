@@ -13,7 +13,7 @@ from veil.placement import reasons
 from veil.placement.committee import content_keys
 from veil.placement.coordinator.groups.searches import GroupSearches
 from veil.placement.ports import Asker
-from veil.placement.rules.eligibility import anchored_in
+from veil.placement.rules.eligibility import find_workload_in_epoch
 from veil.placement.trials import TrialAnswers
 from veil.placement.winner import holdings
 from veil.wire.steering import APART, SHORT_PLACE_CHARS, place_of
@@ -123,7 +123,7 @@ def test_a_trial_is_asked_once_and_its_answer_outlives_any_one_node():
 def test_twin_that_keeps_the_answer_to_itself(monkeypatch):
     take = TrialAnswers.on_answer
     monkeypatch.setattr(
-        TrialAnswers, "on_answer", lambda self, sender, answer: (take(self, sender, answer), self._known.clear(), [])[-1]
+        TrialAnswers, "on_answer", lambda self, sender, answer: (take(self, sender, answer), self._answers.clear(), [])[-1]
     )
     with pytest.raises(Broken, match="asked again"):
         ask_once(0)
@@ -154,11 +154,11 @@ def test_winners_and_members_refuse_a_trial_that_a_coordinator_binds(monkeypatch
 
 def test_twin_whose_members_take_a_trial_for_a_workload(monkeypatch):
     def no_trial(*arguments):
-        found = anchored_in(*arguments)
+        found = find_workload_in_epoch(*arguments)
         return replace(found, envelope=structs.replace(found.envelope, trial=False))
 
     binds_trials(monkeypatch)
-    monkeypatch.setattr(content_keys, "anchored_in", no_trial)
+    monkeypatch.setattr(content_keys, "find_workload_in_epoch", no_trial)
     assert caught(lambda seed: asked(seed, trial("fits", 2, confidential=True)), "template key is released") is not None
 
 

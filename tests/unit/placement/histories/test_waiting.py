@@ -39,7 +39,7 @@ def test_each_term_s_coordinator_goes_on_with_the_pause_of_the_last(monkeypatch)
         world = WaitingWorld([waiting := workload_of("too-big", 1, HUGE)], **more)
         world.pass_s(6 * HOUR_S)
         (acting,) = (node for node in world.nodes if node.core.coordinator.shards.is_acting(shard_of(waiting.id)))
-        assert acting.core.coordinator._conditions.of(world.keys[0])[0] == reasons.NO_NODE_FITS
+        assert acting.core.coordinator._conditions.last_shown(world.keys[0])[0] == reasons.NO_NODE_FITS
         return world.decisions_about(waiting)
 
     use_short_hours(monkeypatch)

@@ -31,7 +31,7 @@ def coordinates_whatever_runs(node):
     coordinator = node.core.coordinator
     coordinator.shards._should_act = coordinator.shards.may_place = lambda *arguments: True
     coordinator.leases.get = lambda key: None
-    coordinator.leases.staying = lambda found: []
+    coordinator.leases.staying_replicas = lambda found: []
     for key in coordinator.leases.all():
         coordinator.backlog.lost_holder(key)
 

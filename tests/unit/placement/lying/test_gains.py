@@ -110,7 +110,7 @@ def test_a_coordinator_that_makes_up_a_place_gets_no_more_than_by_overstating_it
 
 
 def knows_no_holders(node):
-    node.core.holders._held = lambda *arguments: ()
+    node.core.holders._held_replicas = lambda *arguments: ()
 
 
 def obeys(node):
@@ -124,7 +124,7 @@ def believes_the_mesh(node):
 
 
 def believes_any_place(node):
-    node.core.keys._counted = EveryKey()
+    node.core.keys._verified = EveryKey()
 
 
 class EveryKey(OrderedDict):

@@ -40,8 +40,8 @@ def answers_nothing_of_rounds(node):
 
 
 def has_a_hanging_evaluator(node):
-    shown = node.core._shown
-    node.core._shown = lambda effects: [effect for effect in shown(effects) if not isinstance(effect, Evaluate)]
+    shown = node.core._report_locally
+    node.core._report_locally = lambda effects: [effect for effect in shown(effects) if not isinstance(effect, Evaluate)]
 
 
 def does_not_reach_the_coordinator(node):
@@ -79,13 +79,13 @@ def test_a_member_that_the_coordinator_has_sent_away_is_not_called_silent():
             member.on_release_request(sender, request)
             round = next(reversed(member._requests))
             member.on_over(sender, Over(round=round))
-            member._evaluations.ended(round)
+            member._evaluations.note_end(round)
             return []
 
         on_receipt(node, ReleaseRequest, asked)
 
     world, _, checked = placed(is_let_off)
-    assert (checked, [node.core.local.silent._found for node in world.nodes]) == (set(), [{}] * 4)
+    assert (checked, [node.core.local.silent._silent for node in world.nodes]) == (set(), [{}] * 4)
 
 
 @pytest.mark.parametrize(("signers", "counts"), [((0, 1), True), ((0,), False), ((0, 0), False), ((0, 3), False)])
@@ -94,5 +94,5 @@ def test_silence_takes_the_word_of_as_many_members_as_decrypt(signers, counts):
     said = Silent(round=table.round, epoch=1, member=3)
     statements = [table.signed(number, said) for number in signers]
     statements.append(table.signed(1, Silent(round=bytes(16), epoch=1, member=3)))
-    assert silent.take(CLUSTER, table.key_epoch, said, statements) is counts
+    assert silent.record(CLUSTER, table.key_epoch, said, statements) is counts
     assert (silent.has(table.round, table.peers[2]), silent.has(bytes(16), table.peers[2])) == (counts, False)

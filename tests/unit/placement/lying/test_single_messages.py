@@ -171,6 +171,6 @@ def test_a_node_holds_replicas_of_one_life_of_a_namespace_at_a_time(table):
     assert winner.offer(opened=table.opened(replicas=(1,)))[-1].reason == reasons.CAPACITY_SHORT
     winner.holdings.give_up(reasons.DELETED, winner.candidate.lives.is_outlived)
     assert (winner.states(), winner.candidate.lives.is_outlived(of)) == (["superseded"], True)
-    winner.holdings.stopped(key)
+    winner.holdings.note_stopped(key)
     assert isinstance(winner.offer(opened=table.opened(replicas=(2,)))[-1], Accept)
     assert not Winner(table, journal=winner.journal).candidate.lives.is_outlived(of)

@@ -25,7 +25,7 @@ def run():
 
 def audited(run, winner, shown):
     """Returns the report on a leaf of node ``winner``, with these marks in the coordinator's transcript."""
-    table, (accepted,) = run.table, run.round.accepted()
+    table, (accepted,) = run.table, run.round.take_accepted()
     leaf, coordinator = replace(accepted.leaf, peer=table.peers[winner]), table.peers[table.coordinator]
     hashes = [leaf_hash(leaf)]
     batch, root = LeafBatch(shard=table.shard, sequence=1, leaves=tuple(hashes)), root_of(hashes)

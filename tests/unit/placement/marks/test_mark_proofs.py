@@ -90,7 +90,7 @@ def test_a_key_holder_serves_few_nodes_of_a_round_however_many_are_marked():
 
 
 def test_the_template_s_key_needs_the_mark_and_a_leaf_that_counts(run):
-    (accepted,), table = run.round.accepted(), run.table
+    (accepted,), table = run.round.take_accepted(), run.table
     bound = make_bound(table.shard, 1, [accepted.leaf], 0)
     request = accepted.proof.key_request(table.peers[MARKED], "template", bound)
     assert key_share(table, request) == []
@@ -116,7 +116,7 @@ def countersigned(table, request):
 
 
 def test_another_coordinator_signs_the_leaf_of_a_marked_node(run):
-    (accepted,) = run.round.accepted()
+    (accepted,) = run.round.take_accepted()
     assert countersigned(run.table, accepted.proof.countersign((accepted.leaf,), 0)) == [Countersignature]
     assert countersigned(run.table, accepted.proof.countersign((replace(accepted.leaf, transcript=bytes(32)),), 0)) == []
 
@@ -124,7 +124,7 @@ def test_another_coordinator_signs_the_leaf_of_a_marked_node(run):
 @pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("forgery", FORGERIES)
 def test_another_coordinator_refuses(run, forgery):
-    (accepted,), changes = run.round.accepted(), FORGERIES[forgery](run)
+    (accepted,), changes = run.round.take_accepted(), FORGERIES[forgery](run)
     leaf = replace(accepted.leaf, peer=changes.get("winner", accepted.leaf.peer))
     assert countersigned(run.table, replace(accepted.proof.countersign((leaf,), 0), **changes)) == []
 

@@ -15,7 +15,7 @@ from veil.wire.placement.rounds import Accept, Decline, Offer, ReleaseRequest
 
 
 def winners(run):
-    return sorted(run.table.peers.index(one.leaf.peer) for one in run.round.accepted())
+    return sorted(run.table.peers.index(one.leaf.peer) for one in run.round.take_accepted())
 
 
 def quorums(run):
@@ -30,7 +30,7 @@ def declining(sender, receiver, message):
 
 def test_the_marked_nodes_get_the_replicas_after_one_more_round_trip_and_no_wait():
     run = MarkedRound(fitting=(0, 1, 3), replicas=(0, 1, 2)).run()
-    assert (run.round.over, run.round.failed) == (True, None)
+    assert (run.round.over, run.round.failure) == (True, None)
     assert winners(run) == [0, 1, 3]
     kinds = list(dict.fromkeys(type(message) for _, _, message in run.log))
     assert kinds[kinds.index(SealedRelease) : kinds.index(Offer)] == [SealedRelease, MarkBoxes, MarkAnswer]
@@ -38,7 +38,7 @@ def test_the_marked_nodes_get_the_replicas_after_one_more_round_trip_and_no_wait
 
 def test_no_box_is_handed_out_when_none_fits():
     run = MarkedRound(fitting=()).run()
-    assert (run.round.failed.reason, run.round.decided) == (reasons.NO_NODE_FITS, True)
+    assert (run.round.failure.reason, run.round.decided) == (reasons.NO_NODE_FITS, True)
     assert run.sent_to(MarkBoxes) == {}
     assert [transcript.shown for transcript in run.kept] == [()]
 
@@ -55,7 +55,7 @@ def test_members_and_the_transcript_get_the_parts_of_the_offered_node_alone():
 def test_refusals_are_named_to_nobody_and_no_offer_says_how_many_came_before():
     run = MarkedRound(fitting=range(4)).run(declining)
     refused = {run.table.peers[number] for number in run.offered}
-    assert (len(refused), run.round.failed.without, run.round.failed.answers.refused) == (3, (), refused)
+    assert (len(refused), run.round.failure.without, run.round.failure.answers.refused) == (3, (), refused)
     assert {offer.place for offer in run.sent_to(Offer).values()} == {0}
     assert {shown.candidate for shown in run.kept[-1].shown} == refused
 
@@ -93,7 +93,7 @@ def test_the_only_mark_is_waited_for_longer_and_asked_for_again():
 def test_a_hidden_mark_is_reported_as_a_decision_that_nobody_showed():
     run = MarkedRound(fitting=(3,)).run(losing(MarkAnswer, 3))
     run.wait(DEV.offer_s)
-    assert (run.round.decided, run.round.failed.answers.shown, run.offered) == (True, frozenset(), [])
+    assert (run.round.decided, run.round.failure.answers.shown, run.offered) == (True, frozenset(), [])
 
 
 @pytest.mark.parametrize(
@@ -112,8 +112,8 @@ def test_an_unmarked_node_gets_no_offer_whatever_it_shows(parts):
     for number, answer in (said | {2: replace(said[2], parts=parts(run))}).items():
         run.perform(coordinator, run.deliver(number, coordinator, answer))
     assert run.offered == [3]
-    assert run.round.failed is None
-    assert run.round._read.chosen().keys() == {run.table.peers[3]}
+    assert run.round.failure is None
+    assert run.round._current_reading.chosen_nodes().keys() == {run.table.peers[3]}
 
 
 def test_repeated_and_late_answers_change_nothing():
@@ -127,7 +127,7 @@ def test_repeated_and_late_answers_change_nothing():
 def test_one_more_member_is_asked_when_a_member_spoils_the_only_mark(way):
     run = MarkedRound(marks_table(4), fitting=(3,))
     run.run(run.spoiling(0, (3,), SPOILERS[way](run)))
-    (accepted,) = run.round.accepted()
+    (accepted,) = run.round.take_accepted()
     assert (accepted.leaf.peer, accepted.leaf.checked, quorums(run)) == (run.table.peers[3], True, [3, 4])
     assert accepted.proof.members == (2, 3, 4)
     assert run.round.liars == ((1,) if way == "flipped" else ())
@@ -137,7 +137,7 @@ def test_one_more_member_is_asked_when_a_member_spoils_the_only_mark(way):
 def test_a_spoilt_mark_fails_the_round_when_there_is_no_member_to_add():
     run = MarkedRound(fitting=(3,))
     run.run(run.spoiling(0, (3,), SPOILERS["flipped"](run)))
-    assert (run.round.failed.reason, run.offered) == (reasons.DECRYPTION_DISPUTED, [])
+    assert (run.round.failure.reason, run.offered) == (reasons.DECRYPTION_DISPUTED, [])
 
 
 @pytest.mark.simulation(in_ci=True)
@@ -147,7 +147,7 @@ def test_a_member_that_spoils_all_boxes_but_one_neither_picks_the_winner_nor_lea
         run = MarkedRound(marks_table(4), fitting=fitting)
         run.run(run.spoiling(0, (0, 2, 3), SPOILERS[way](run)))
         assert quorums(run) == [3, 4]
-        assert run.round._read.chosen().keys() == {run.table.peers[number] for number in fitting}
+        assert run.round._current_reading.chosen_nodes().keys() == {run.table.peers[number] for number in fitting}
 
 
 def test_a_false_dispute_costs_one_larger_quorum():
@@ -185,5 +185,5 @@ def test_the_leaf_says_that_nobody_checked_when_only_two_members_are_alive():
     table.dead.add(table.peers[2])
     run = MarkedRound(table, fitting=(3,)).run(losing(MarkAnswer, 2))
     run.wait(DEV.marks_s)
-    (accepted,) = run.round.accepted()
+    (accepted,) = run.round.take_accepted()
     assert not accepted.leaf.checked

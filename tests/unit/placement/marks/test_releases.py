@@ -79,4 +79,4 @@ def test_boxes_have_one_length_and_only_their_candidate_opens_them():
 def test_a_candidate_that_cannot_be_sealed_to_stops_no_round(monkeypatch):
     run, seal = MarkedRound(fitting=(1,)), releases.seal
     monkeypatch.setattr(releases, "seal", lambda peer, data: seal(bytes(32) if peer == run.table.peers[3] else peer, data))
-    assert [one.leaf.peer for one in run.run().round.accepted()] == [run.table.peers[1]]
+    assert [one.leaf.peer for one in run.run().round.take_accepted()] == [run.table.peers[1]]

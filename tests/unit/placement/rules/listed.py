@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from msgspec import structs
 
-from veil.placement.rules.eligibility import anchored
+from veil.placement.rules.eligibility import find_workload
 from veil.wire.codec import encode
 from veil.wire.objects import KINDS, Envelope, object_id, read_envelope
 
@@ -23,4 +23,4 @@ def name(table, *, workload=(), namespace=()):
         replace(row, envelope=encode(structs.replace(read_envelope(row.envelope), organisations=own))),
         replace(row, kind=KINDS["Namespace"], object_id=object_id(space, ""), envelope=encode(envelope)),
     )
-    return anchored(table.view, table.workload.id).envelope
+    return find_workload(table.view, table.workload.id).envelope

@@ -8,7 +8,7 @@ from msgspec import structs
 from tests.unit.placement.simulator.table import Table
 from veil.placement.ports import Asker
 from veil.placement.rules.company import has_company
-from veil.placement.rules.eligibility import anchored, eligible
+from veil.placement.rules.eligibility import eligible_nodes, find_workload
 from veil.wire.affinity import LabelTest
 
 LABELS = [{"arch": "amd64", "gpu": ""}, {"arch": "amd64"}, {"arch": "arm64"}, {}]
@@ -33,7 +33,7 @@ def test_an_affinity_selects_and_needs_company(terms, left):
     for number, labels in enumerate(LABELS):
         rows[number] = replace(rows[number], labels=labels)
     affinity = tuple(tuple(LabelTest(*test) for test in term) for term in terms)
-    envelope = structs.replace(anchored(view, table.workload.id).envelope, node_affinity=affinity)
-    assert eligible(view, envelope) == {rows[number].peer for number in left}
+    envelope = structs.replace(find_workload(view, table.workload.id).envelope, node_affinity=affinity)
+    assert eligible_nodes(view, envelope) == {rows[number].peer for number in left}
     assert has_company(view, table.workload.id, envelope) is (len(left) in (0, 3))
-    assert not eligible(view, structs.replace(envelope, vouched_labels=True))
+    assert not eligible_nodes(view, structs.replace(envelope, vouched_labels=True))

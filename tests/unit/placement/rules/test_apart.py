@@ -17,7 +17,7 @@ from veil.placement.coordinator.offers import OffersApart
 from veil.placement.rules.apart import NodeShare, Tally, excluded_nodes
 from veil.placement.rules.decision import shown_max
 from veil.placement.rules.draws import CandidateDraws
-from veil.placement.rules.eligibility import anchored, circuit_of
+from veil.placement.rules.eligibility import circuit_of, find_workload
 from veil.placement.rules.policies import SPREAD
 from veil.wire.apart import Apart
 from veil.wire.codec import encode
@@ -63,13 +63,13 @@ def test_offers_keep_the_skew_in_any_order_of_answers(seed):
     unanswered = offers.next()
     while unanswered:
         peer, offered = unanswered.pop(dice.randrange(len(unanswered)))
-        offers.answered(peer, accepted := offered[: room[peer]])
+        offers.note_answer(peer, accepted := offered[: room[peer]])
         room[peer] -= len(accepted)
         counts[organisation[peer]] += len(accepted)
         asked.add(peer)
         assert max(counts.values()) - min(counts[name] for name in organisation.values()) <= skew
         unanswered += offers.next()
-    assert (offers.over, len(offers.left), len(asked) <= shown_max(replicas)) == (True, replicas - counts.total(), True)
+    assert (offers.is_over, len(offers.unplaced), len(asked) <= shown_max(replicas)) == (True, replicas - counts.total(), True)
 
 
 @pytest.mark.simulation(in_ci=True)
@@ -78,7 +78,7 @@ def test_a_node_never_forbids_what_the_coordinator_allows(seed):
     dice = random.Random(seed)
     rows, rules = rows_of("a" * dice.randint(2, 5)), [Apart(by="Node", max_skew=dice.randint(0, 3))]
     held = {row.peer: dice.randint(0, 4) for row in rows}
-    barred, average = Tally.of(rules, rows, held, held).barred({}, {}), sum(held.values()) // len(rows)
+    barred, average = Tally.of(rules, rows, held, held).barred_nodes({}, {}), sum(held.values()) // len(rows)
     assert {peer for peer in held if NodeShare(rules, held[peer], average).is_exceeded} <= barred
 
 
@@ -87,9 +87,9 @@ def test_a_node_never_forbids_what_the_coordinator_allows(seed):
 
 def answer_to(table, exclusions, candidates, **more):
     """Returns a member's answer to a round that asks only these nodes."""
-    opened, found = table.opened(**more), anchored(table.view, table.workload.id)
+    opened, found = table.opened(**more), find_workload(table.view, table.workload.id)
     circuit, asked = circuit_of(table.key_epoch, opened.circuit), [table.peers[number] for number in candidates]
-    listed = CandidateDraws(view=table.view, found=found, term=table.term, able=asked, places=circuit.candidates).candidates(0)
+    listed = CandidateDraws(view=table.view, workload=found, term=table.term, able=asked, places=circuit.candidates).candidates(0)
     member = Asked(table)
     request = table.request(candidates=listed, excluded=tuple(one.peer for one in exclusions), exclusions=exclusions, **more)
     member.give_telemetry()

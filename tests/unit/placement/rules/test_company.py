@@ -11,7 +11,7 @@ from veil.placement import reasons
 from veil.placement.committee.allowance import payer_of
 from veil.placement.ports import Asker
 from veil.placement.rules.company import has_company, keeps_company, strangers_of
-from veil.placement.rules.eligibility import anchored, beacon_order
+from veil.placement.rules.eligibility import beacon_order, find_workload
 from veil.store.journal import Journal
 from veil.types import Generation, ReplicaKey, RoundId
 from veil.wire.nodes import NodeInfo, labels_digest
@@ -38,7 +38,7 @@ def label(table, *numbers, tainted=(), **labels):
 
 
 def suffices(table):
-    return has_company(table.view, table.workload.id, anchored(table.view, table.workload.id).envelope)
+    return has_company(table.view, table.workload.id, find_workload(table.view, table.workload.id).envelope)
 
 
 @pytest.mark.parametrize(("selected", "enough"), [((0,), False), ((0, 1), False), ((0, 1, 2), True), ((), True)])
@@ -89,7 +89,7 @@ def test_nodes_that_the_owner_handed_on_are_no_company_and_have_given_no_permiss
     label(table, *selected, zone="b")
     assert suffices(table) is enough
     label(table, 0, 1, 2, 3, zone="b")
-    found, asked = anchored(table.view, table.workload.id), [table.peers[number] for number in selected]
+    found, asked = find_workload(table.view, table.workload.id), [table.peers[number] for number in selected]
     assert keeps_company(table.view, found, asked, (), most=4) is enough
 
 

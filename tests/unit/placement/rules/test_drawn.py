@@ -14,7 +14,7 @@ from veil.placement import reasons
 from veil.placement.messages import read_opening
 from veil.placement.ports import Asker
 from veil.placement.rules.draws import DRAWS_AHEAD_MAX, LOT_BYTES, CandidateDraws, are_due, places_of, read_result
-from veil.placement.rules.eligibility import anchored
+from veil.placement.rules.eligibility import find_workload
 from veil.types import PeerId
 from veil.wire.codec import sha256
 from veil.wire.placement.rounds import Accept, Decline, Open, Over, Passed, Release, Telemetry, Withheld
@@ -118,7 +118,9 @@ def test_every_draw_asks_strangers_together(table, handed_on):
     if handed_on:
         table.view.node_rows[:40] = [replace(row, origin="0xowner") for row in table.view.node_rows[:40]]
         table.view.of = Asker(frozenset({"0xowner"}), organisations=frozenset({"0xowner"}))
-    among = CandidateDraws(view=table.view, found=anchored(table.view, table.workload.id), term=table.term, able=peers, places=16)
+    among = CandidateDraws(
+        view=table.view, workload=find_workload(table.view, table.workload.id), term=table.term, able=peers, places=16
+    )
     asked = [among.candidates(number) for number in range(100)]
     assert {len(one) for one in asked} == {16}
     assert min(len(set(one) - set(peers[:40])) for one in asked) == 8

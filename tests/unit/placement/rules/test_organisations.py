@@ -10,12 +10,12 @@ from tests.unit.placement.rules.listed import account, name
 from tests.unit.placement.simulator.table import Table
 from veil.placement.ports import Asker
 from veil.placement.rules.company import has_company
-from veil.placement.rules.eligibility import eligible
+from veil.placement.rules.eligibility import eligible_nodes
 from veil.wire.placement.marks import MarkKeyRequest
 
 
 def asked(table, envelope):
-    return {table.peers.index(peer) for peer in eligible(table.view, envelope)}
+    return {table.peers.index(peer) for peer in eligible_nodes(table.view, envelope)}
 
 
 @pytest.mark.parametrize(

@@ -49,7 +49,7 @@ def test_a_replica_that_is_wanted_later_joins_the_round_that_waits_for_its_turn(
 
 def test_a_search_among_many_nodes_goes_on_with_the_next_slice_after_a_change_of_reach():
     entry = BacklogEntry(None, 0.0, 0.0, search=RoomSearch(draw=5, slices=1, is_complete=True, is_retry=True))
-    LendingWorld().nodes[0].core.coordinator.backlog.reach_anew([entry], RoundReach.ALL, None)
+    LendingWorld().nodes[0].core.coordinator.backlog.change_reach([entry], RoundReach.ALL, None)
     assert entry.search == RoomSearch(draw=5, is_retry=True)
 
 

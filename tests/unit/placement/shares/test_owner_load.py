@@ -55,7 +55,7 @@ class ObservedWorld(LendingWorld):
     def prepare(self, node):
         super().prepare(node)
         candidate, pads, node.core.local.random = node.core.candidate, node.core.own_pads, SameLots()
-        on_open, tell, asked = candidate.on_open, pads.tell, []
+        on_open, tell, asked = candidate.on_open, pads.make_telemetry, []
 
         def noting(sender, opened, signed):
             asked[:] = [opened.object_id]
@@ -65,7 +65,7 @@ class ObservedWorld(LendingWorld):
             self.note("table", asked[0], node.number, free, score)
             return tell(parts, free, score, optimistic=optimistic)
 
-        candidate.on_open, pads.tell = noting, reading
+        candidate.on_open, pads.make_telemetry = noting, reading
 
     def note(self, kind, workload, *what):
         if workload in self.guests:

@@ -96,8 +96,10 @@ def test_under_an_older_least_version_that_needs_only_an_updated_committee(is_up
 
 def test_a_coordinator_cannot_pass_one_stranger_off_as_an_own_node(monkeypatch):
     world = LendingWorld(NO_SHARES, policy={"fewest": 1})
-    narrowed = openings.narrowed
-    monkeypatch.setattr(openings, "narrowed", lambda *given, **more: replace(narrowed(*given, **more), asked={world.peers[2]}))
+    narrowed = openings.choose_nodes
+    monkeypatch.setattr(
+        openings, "choose_nodes", lambda *given, **more: replace(narrowed(*given, **more), asked={world.peers[2]})
+    )
     web = world.submit(0, "web", 1)
     world.pass_s(20)
     assert (world.asked_about(web)[0], world.decisions) == ([2], 0)

@@ -44,21 +44,21 @@ def test_a_quota_binds_one_organisation(world, rooms):
 def test_the_owner_gets_a_smaller_share_back_as_the_guests_leave(world, rooms):
     fill(rooms, GUEST)
     world.machines[0].share = SMALL
-    assert (rooms.of(OWN).free.cpu_milli, rooms.of(GUEST).free) == (2000, NOTHING)
+    assert (rooms.of_workload(OWN).free.cpu_milli, rooms.of_workload(GUEST).free) == (2000, NOTHING)
     world.nodes[0].capacity.release(ReplicaKey(GUEST, 1, 0))
-    assert rooms.of(OWN).free.cpu_milli == 2500
+    assert rooms.of_workload(OWN).free.cpu_milli == 2500
 
 
 def test_a_share_of_nothing_admits_not_even_a_guest_that_asks_for_nothing(world, rooms):
     world.machines[0].share = NOTHING
-    assert (fill(rooms, GUEST, NOTHING), rooms.of(OWN).free, fill(rooms, OWN, NOTHING)) == (0, MACHINE, INSTANCES_MAX)
+    assert (fill(rooms, GUEST, NOTHING), rooms.of_workload(OWN).free, fill(rooms, OWN, NOTHING)) == (0, MACHINE, INSTANCES_MAX)
 
 
 def test_a_node_that_gives_up_its_share_answers_guests_only_once_the_limits_apply_again(world, rooms):
     world.machines[0].share = None
-    assert (rooms.of(GUEST).free, fill(rooms, GUEST, NOTHING), rooms.of(OWN).free) == (NOTHING, 0, MACHINE)
+    assert (rooms.of_workload(GUEST).free, fill(rooms, GUEST, NOTHING), rooms.of_workload(OWN).free) == (NOTHING, 0, MACHINE)
     world.nodes[0].view.node_rows[0] = world.row_of(0)
-    assert rooms.of(GUEST).free == MACHINE
+    assert rooms.of_workload(GUEST).free == MACHINE
 
 
 def test_replicas_of_a_deleted_namespace_stay_on_their_side(rooms):
@@ -67,4 +67,4 @@ def test_replicas_of_a_deleted_namespace_stay_on_their_side(rooms):
     before = rooms.of_guests(), rooms.of_owner()
     rooms.local.traits = replace(rooms.local.traits, borrower=lambda workload: None)
     assert (rooms.of_guests(), rooms.of_owner()) == before
-    assert rooms.of(GUEST).closed
+    assert rooms.of_workload(GUEST).closed

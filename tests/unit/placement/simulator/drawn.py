@@ -4,7 +4,7 @@ import msgspec
 
 from tests.unit.placement.simulator.table import Table
 from veil.placement.rules.draws import CandidateDraws
-from veil.placement.rules.eligibility import anchored, circuit_of, eligible
+from veil.placement.rules.eligibility import circuit_of, eligible_nodes, find_workload
 from veil.wire import compatibility
 from veil.wire.placement.rounds import DrawnOpen, Exclusion, Open, round_name
 
@@ -19,9 +19,9 @@ class DrawnTable(Table):
         plain = super().opened(**changes)
         fields = {name: getattr(plain, name) for name in Open.__struct_fields__}
         if "candidates" not in changes:
-            found, circuit = anchored(self.view, self.workload.id), circuit_of(self.key_epoch, plain.circuit)
-            able = eligible(self.view, found.envelope) - set(plain.excluded)
-            among = CandidateDraws(view=self.view, found=found, term=plain.term, able=able, places=circuit.candidates)
+            found, circuit = find_workload(self.view, self.workload.id), circuit_of(self.key_epoch, plain.circuit)
+            able = eligible_nodes(self.view, found.envelope) - set(plain.excluded)
+            among = CandidateDraws(view=self.view, workload=found, term=plain.term, able=able, places=circuit.candidates)
             fields["candidates"] = among.candidates(draw)
         made = DrawnOpen(**(fields | {"round": bytes(16)}), draw=draw)
         name = round_name(made, self.peers[self.coordinator if by is None else by])

@@ -15,7 +15,7 @@ from veil.placement import reasons
 from veil.placement.effects import ROUND
 from veil.placement.messages import open_any, open_passed, read_opening
 from veil.placement.rules.draws import read_result
-from veil.placement.rules.eligibility import anchored, eligible
+from veil.placement.rules.eligibility import eligible_nodes, find_workload
 from veil.placement.rules.reach import out_of_reach
 from veil.types import RoundId
 from veil.wire.codec import encode, sha256
@@ -71,7 +71,7 @@ class Watch:
             raise Broken(f"seed {self.world.seed}: partials for a third quorum, or for one that is not the first enlarged")
         if opened.round not in node.journal.rounds.spent:
             raise Broken(f"seed {self.world.seed}: a release that is not in the journal")
-        able = eligible(node.view, anchored(node.view, opened.object_id).envelope)
+        able = eligible_nodes(node.view, find_workload(node.view, opened.object_id).envelope)
         able -= out_of_reach(node.view, opened.object_id, entry.exclusions)
         if able - set(opened.candidates) - set(opened.excluded):
             raise Broken(f"seed {self.world.seed}: a release with an omitted candidate")
@@ -92,7 +92,7 @@ class Watch:
             first = seen.setdefault(sha256(vector or b""), (peer, opened.round))
             if vector is not None and first != (peer, opened.round):
                 raise Broken(f"seed {self.world.seed}: a release on a copied ciphertext")
-            pad = node.core.member._padded.get((peer, RoundId(opened.round)))
+            pad = node.core.member._pad_names.get((peer, RoundId(opened.round)))
             if pad is not None and seen.setdefault(pad, (peer, opened.round)) != (peer, opened.round):
                 raise Broken(f"seed {self.world.seed}: a release on a pad that another round used")
 

@@ -409,7 +409,7 @@ class World:
     def ask_holdings(self, node, effect):
         receiver = self.by_peer[effect.peer]
         if receiver is node:
-            answer = node.core.holdings.told(node.peer, effect.question.shards)
+            answer = node.core.holdings.answer_roll_call(node.peer, effect.question.shards)
             self.after(0.0, self.hear_holdings, node.peer, node, node.life, answer)
         elif not (self.chance(self.faults.lose) or (node.number, receiver.number) in self.cut):
             self.after(self.travel_s(), self.tell_holdings, receiver, node, node.life, effect.question)
@@ -417,7 +417,7 @@ class World:
     def tell_holdings(self, receiver, node, life, question):
         if receiver.core is not None and not self.chance(self.faults.lose):
             TALLY["holdings told"] += 1
-            answer = receiver.core.holdings.told(node.peer, question.shards)
+            answer = receiver.core.holdings.answer_roll_call(node.peer, question.shards)
             self.after(self.travel_s(), self.hear_holdings, receiver.peer, node, life, answer)
 
     def hear_holdings(self, peer, node, life, answer):

@@ -131,6 +131,6 @@ def test_the_queue_is_a_field_and_a_sentence_only_for_older_nodes(is_updated):
     coordinator.core.local.peer_has = lambda peer, feature: is_updated
     by_field = Show(world.key._replace(replica=1), InstanceStatus(phase="Pending"), is_queued=True)
     by_words = Show(world.key._replace(replica=2), InstanceStatus(phase="Pending", message=IN_QUEUE))
-    world.perform(coordinator, coordinator.core._shown([by_field, by_words]))
+    world.perform(coordinator, coordinator.core._report_locally([by_field, by_words]))
     world.pass_s(0.5)
     assert queued >= {(1, is_updated), (2, not is_updated)}

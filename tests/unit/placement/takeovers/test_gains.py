@@ -95,7 +95,7 @@ def test_a_place_opens_no_workload_to_which_it_is_not_left(new):
 def test_a_round_of_the_takeover_s_name_spares_it_no_check(monkeypatch):
     scene = Scene(name="other")
     for node in scene.world.nodes:
-        node.core.keys._chosen[bytes(16)] = set()
+        node.core.keys._winners[bytes(16)] = set()
     monkeypatch.setattr("veil.placement.log.takeovers.transcript_of", lambda signed: bytes(32))
     assert scene.shares() == 0
 

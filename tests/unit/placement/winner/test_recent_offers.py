@@ -18,7 +18,7 @@ def table():
 def recent(table):
     """Of replicas 0 and 1, the node took one and refused the other."""
     recent = RecentOffers(table.local(3))
-    recent.answered(table.opened(replicas=(0, 1)), took=True, refused_with=SMALL)
+    recent.note_answer(table.opened(replicas=(0, 1)), took=True, refused_with=SMALL)
     return recent
 
 
@@ -48,13 +48,13 @@ def test_an_answer_is_forgotten_after_the_length_of_a_round(table, recent):
 def test_the_oldest_answer_makes_room(table, recent):
     for generation in range(2, ROUNDS_HELD_MAX + 2):
         assert recent.had_turn(table.opened())
-        recent.answered(table.opened(generation=generation), took=True, refused_with=None)
+        recent.note_answer(table.opened(generation=generation), took=True, refused_with=None)
     assert not recent.had_turn(table.opened())
 
 
 def test_nothing_is_remembered_where_marks_are_not_sealed():
     table = Table(sealed=False)
     recent = RecentOffers(table.local(3))
-    recent.answered(table.opened(), took=True, refused_with=SMALL)
+    recent.note_answer(table.opened(), took=True, refused_with=SMALL)
     assert not recent.refuses(table.opened(), SMALL)
     assert not recent.had_turn(table.opened())

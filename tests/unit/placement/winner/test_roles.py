@@ -19,7 +19,7 @@ from veil.objects.split import ObjectParts
 from veil.placement import reasons
 from veil.placement.effects import Send, SendStatus
 from veil.placement.log.leaves import make_bound
-from veil.placement.rules.eligibility import anchored
+from veil.placement.rules.eligibility import find_workload
 from veil.placement.rules.policies import Traits
 from veil.types import Figures, RoundId
 from veil.wire.codec import decode, encode, sha256
@@ -101,7 +101,7 @@ def test_every_round_gets_another_ciphertext_of_one_size(table, winner):
     assert body_of(winner.open()[0]) == first
     second = body_of(winner.open(round=RoundId(b"round number two"))[0])
     assert first.telemetry != second.telemetry
-    assert len({len(answered.told.sent) for answered in winner.candidate._rounds.values()}) == 1
+    assert len({len(answered.telemetry.sent) for answered in winner.candidate._rounds.values()}) == 1
 
 
 @pytest.mark.parametrize("changes", [{"expires_s": 1}, {"epoch": 7}, {"candidates": (bytes(32),)}, {"term": 99}, {"shard": 15}])
@@ -371,16 +371,16 @@ def test_what_no_longer_fits_after_a_restart_is_counted_all_the_same(table, winn
 
 
 def test_a_restarted_node_remembers_its_turn(table, winner):
-    assert winner.candidate._since_last_s(anchored(table.view, table.workload.id).owner) == math.inf
+    assert winner.candidate._since_last_s(find_workload(table.view, table.workload.id).owner) == math.inf
     winner.offer()
     table.clock.time_s += 90
     again = Winner(table, journal=winner.journal)
-    assert again.candidate._since_last_s(anchored(table.view, table.workload.id).owner) == 90
+    assert again.candidate._since_last_s(find_workload(table.view, table.workload.id).owner) == 90
 
 
 def test_a_turn_is_the_owner_s_and_tells_nobody_else_that_a_node_took_something(table, winner):
     winner.offer()
-    other = replace(anchored(table.view, table.workload.id), owner="0xanother")
+    other = replace(find_workload(table.view, table.workload.id), owner="0xanother")
     assert winner.candidate._since_last_s(other.owner) == math.inf
 
 
@@ -396,10 +396,10 @@ def test_renewals_go_to_all_ranks_and_homes_at_a_cadence(table, winner):
 def test_a_coordinator_is_told_what_is_held_once_all_appends_were_looked_through(table, winner):
     def told(asker, sequence):
         winner.local.peer_has = lambda peer, feature: False
-        answer = winner.holdings.told(asker, [ShardEnd(shard=table.shard, sequence=sequence)])
+        answer = winner.holdings.answer_roll_call(asker, [ShardEnd(shard=table.shard, sequence=sequence)])
         held = [open_signed(signed, CLUSTER, Renew, by=winner.local.peer).bound.leaf for signed in answer.renewals]
         winner.local.peer_has = lambda peer, feature: True
-        assert [record.report.bound.leaf for record in winner.holdings.told(asker, answer.shards).records] == held
+        assert [record.report.bound.leaf for record in winner.holdings.answer_roll_call(asker, answer.shards).records] == held
         return [end.sequence for end in answer.shards], held
 
     assert told(winner.coordinator, 0) == ([0], [])
@@ -431,7 +431,7 @@ def test_only_a_coordinator_ends_a_binding(table, winner):
 def test_a_promise_outlives_what_the_agent_made_ready_for_an_earlier_one(winner):
     winner.offer()
     (key,) = winner.holdings._held
-    winner.holdings.stopped(key)
+    winner.holdings.note_stopped(key)
     assert winner.states() == ["reserved"]
 
 

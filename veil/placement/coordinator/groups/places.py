@@ -69,17 +69,18 @@ class HeldPlaces:
         places, self._held = [self._held[key] for key in sorted(self._held)], {}
         expires_s = min(place.expires_s for place in places)
         return [
-            replace(one.waiting, accepted=replace(one.waiting.accepted, expires_s=expires_s), together=True) for one in places
+            replace(place.waiting, accepted=replace(place.waiting.accepted, expires_s=expires_s), together=True)
+            for place in places
         ]
 
     def on_held(self, sender: PeerId, answer: PlacesHeld) -> None:
-        """Takes a winner's word on its places. An answer that moves no end confirms nothing: it may be an old one."""
-        named = {answer.places.key_of(replica) for replica in answer.places.replicas}
+        """Handles a winner's answer about its places. One that extends no reservation confirms nothing, because it may be old."""
+        keys = {answer.places.key_of(replica) for replica in answer.places.replicas}
 
         def is_meant(place: _Place) -> bool:
-            return place.waiting.key in named and place.acceptance == (sender, answer.places.round)
+            return place.waiting.key in keys and place.acceptance == (sender, answer.places.round)
 
-        self._returned = [one for one in self._returned if not is_meant(one) or one.waiting.key.replica in answer.held]
+        self._returned = [place for place in self._returned if not is_meant(place) or place.waiting.key.replica in answer.held]
         for key, place in [(key, place) for key, place in self._held.items() if is_meant(place)]:
             if key.replica not in answer.held:
                 del self._held[key]
@@ -92,7 +93,10 @@ class HeldPlaces:
         self.give_back([key for key, place in self._held.items() if self._is_lost(place)])
         self._returned = [place for place in self._returned if wall_s < place.expires_s]
         until_s = wall_s + int(settings.reserve_s)
-        returned, kept = self._due(self._returned, settings.bound_retry_s), self._due(self._held.values(), self._keep_every_s)
+        returned, kept = (
+            self._take_due(self._returned, settings.bound_retry_s),
+            self._take_due(self._held.values(), self._keep_every_s),
+        )
         return [
             *(self.local.send(winner, GiveBack(places=places)) for winner, places in returned),
             *(self.local.send(winner, KeepPlaces(places=places, until_s=until_s)) for winner, places in kept),
@@ -107,16 +111,16 @@ class HeldPlaces:
         is_ending = self.local.wall_s() + EXPIRY_MARGIN_S >= place.expires_s
         return is_ending or self.local.parts_of(place.waiting.accepted.leaf.epoch) is None
 
-    def _due(self, places: Iterable[_Place], again_s: float) -> list[tuple[PeerId, RoundPlaces]]:
+    def _take_due(self, places: Iterable[_Place], again_s: float) -> list[tuple[PeerId, RoundPlaces]]:
         """Returns the places whose winners are to be asked now, one item for each winner and round."""
         now, due = self.local.now(), dict[tuple[PeerId, bytes], list[ReplicaKey]]()
         for place in places:
             if now >= place.ask_s:
                 place.ask_s = now + again_s
                 due.setdefault(place.acceptance, []).append(place.waiting.key)
-        return [(winner, _named(round, keys)) for (winner, round), keys in due.items()]
+        return [(winner, _round_places(round, keys)) for (winner, round), keys in due.items()]
 
 
-def _named(round: bytes, keys: list[ReplicaKey]) -> RoundPlaces:
+def _round_places(round: bytes, keys: list[ReplicaKey]) -> RoundPlaces:
     replicas = tuple(sorted({key.replica for key in keys}))
     return RoundPlaces(object_id=keys[0].object_id, generation=keys[0].generation, round=round, replicas=replicas)

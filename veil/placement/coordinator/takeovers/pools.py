@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 
 from veil.placement.local import Local
 from veil.placement.ports import WantedReplica
-from veil.placement.rules.eligibility import anchored
+from veil.placement.rules.eligibility import find_workload
 from veil.types import ObjectId, PeerId, ReplicaKey
 from veil.wire.placement.takeovers import PoolWanted
 
@@ -29,23 +29,30 @@ class WantedPools:
     def wanted(self) -> list[WantedReplica]:
         return [place for pool in self._pools.values() for place in pool.places.values()]
 
-    def on_wanted(self, sender: PeerId, told: PoolWanted) -> bool:
-        of = ObjectId(told.object_id)
-        found, is_new = anchored(self.local.view, of), of not in self._pools
-        if found is None or not found.envelope.pool or sender not in self.local.view.homes(of):
+    def on_wanted(self, sender: PeerId, request: PoolWanted) -> bool:
+        pool_id = ObjectId(request.object_id)
+        workload, is_new = find_workload(self.local.view, pool_id), pool_id not in self._pools
+        if workload is None or not workload.envelope.pool or sender not in self.local.view.homes(pool_id):
             return False
         if is_new:
-            envelope, numbers = found.envelope, range(found.envelope.replicas)
-            places = {one: WantedReplica(of, found.generation, one, envelope.namespace, envelope.name) for one in numbers}
-            self._pools[of] = _Pool(places)
-        self._pools[of].until_s = self.local.now() + self.local.settings.lease_s
+            envelope, numbers = workload.envelope, range(workload.envelope.replicas)
+            places = {
+                number: WantedReplica(pool_id, workload.generation, number, envelope.namespace, envelope.name)
+                for number in numbers
+            }
+            self._pools[pool_id] = _Pool(places)
+        self._pools[pool_id].until_s = self.local.now() + self.local.settings.lease_s
         return is_new
 
-    def ended(self, key: ReplicaKey) -> bool:
-        """Notes that a node holds a place no more. It is not found again."""
+    def remove_place(self, key: ReplicaKey) -> bool:
+        """Removes a place that its node no longer holds. It is not placed again."""
         return key.object_id in self._pools and self._pools[key.object_id].places.pop(key.replica, None) is not None
 
     def tick(self) -> bool:
         before, now, view = len(self._pools), self.local.now(), self.local.view
-        self._pools = {of: pool for of, pool in self._pools.items() if now < pool.until_s and anchored(view, of) is not None}
+        self._pools = {
+            pool_id: pool
+            for pool_id, pool in self._pools.items()
+            if now < pool.until_s and find_workload(view, pool_id) is not None
+        }
         return len(self._pools) != before

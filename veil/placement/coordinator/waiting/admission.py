@@ -20,9 +20,9 @@ class CommitteeQueue:
 
     def __init__(self, local: Local) -> None:
         self.local = local
-        self._told = RoundQueue(number=0, rounds=(), waiting=0)
-        self._told_s = float("-inf")
-        self._first: int | None = None
+        self._report = RoundQueue(number=0, rounds=(), waiting=0)
+        self._reported_s = float("-inf")
+        self._first_number: int | None = None
         """The number of the first message that asked for the next round; None while none has."""
         self._asked_s = 0.0
         self._answers: dict[PeerId, RoundAdmission] = {}
@@ -42,13 +42,13 @@ class CommitteeQueue:
     @property
     def is_unanswered(self) -> bool:
         """True if too few members have answered for as long as a round may take."""
-        is_long = self._first is not None and self.local.now() > self._asked_s + self.local.settings.release_s
+        is_long = self._first_number is not None and self.local.now() > self._asked_s + self.local.settings.release_s
         return is_long and not self._are_enough(self._answers)
 
     @property
     def is_waiting(self) -> bool:
         """True if nothing can be opened before an answer comes or the members are told again."""
-        return self._first is not None and not self.is_admitted and not self._is_due
+        return self._first_number is not None and not self.is_admitted and not self._is_due
 
     def _are_enough(self, members: Collection[PeerId]) -> bool:
         epoch = self.local.epoch.key_epoch if self.local.epoch is not None else None
@@ -56,39 +56,39 @@ class CommitteeQueue:
 
     @property
     def _is_due(self) -> bool:
-        return self.local.now() >= self._told_s + self.local.settings.commit_s
+        return self.local.now() >= self._reported_s + self.local.settings.commit_s
 
-    def used(self) -> None:
+    def use_admission(self) -> None:
         """Notes that the round is open. The next one needs admissions of its own."""
-        self._first, self._answers = None, {}
+        self._first_number, self._answers = None, {}
 
-    def tell(self, rounds: Collection[RoundId], waiting: int | None) -> Effects:
+    def report(self, rounds: Collection[RoundId], waiting: int | None) -> Effects:
         """Tells the members of a change, and repeats it while there is anything to do. ``waiting`` is None for "as before"."""
-        parts, before = self.local.epoch, self._told
+        parts, before = self.local.epoch, self._report
         if parts is None or not compatibility.ROUND_ADMISSION.is_in(self.local.view.policy().least_version):
             return []
         stated, waiting = tuple(sorted(rounds))[:ROUNDS_STATED_MAX], before.waiting if waiting is None else waiting
-        has_changed = stated != before.rounds or bool(waiting) != (self._first is not None)
+        has_changed = stated != before.rounds or bool(waiting) != (self._first_number is not None)
         if not has_changed and not (self._is_due and (stated or waiting)):
             return []
         number = max(before.number + 1, int(1000 * self.local.clock.now_s()))
-        self._told, self._told_s = RoundQueue(number=number, rounds=stated, waiting=waiting), self.local.now()
+        self._report, self._reported_s = RoundQueue(number=number, rounds=stated, waiting=waiting), self.local.now()
         if not waiting:
-            self.used()
-        elif self._first is None:
-            self._first, self._asked_s = number, self.local.now()
-        signed = self.local.sign(self._told)
+            self.use_admission()
+        elif self._first_number is None:
+            self._first_number, self._asked_s = number, self.local.now()
+        signed = self.local.sign(self._report)
         return [Send(PeerId(peer), signed) for peer in parts.key_epoch.committee]
 
     def on_admission(self, sender: PeerId, answer: RoundAdmission) -> None:
-        """Takes a member's answer about the next round. An admission stands, whatever an overtaken answer says."""
-        known = self._answers.get(sender)
-        is_current = self._first is not None and answer.number >= self._first and sender in self.local.committee()
-        if is_current and (known is None or not known.admitted):
+        """Records a member's answer about the next round. An admission stands, even if an older answer arrives after it."""
+        previous = self._answers.get(sender)
+        is_current = self._first_number is not None and answer.number >= self._first_number and sender in self.local.committee()
+        if is_current and (previous is None or not previous.admitted):
             self._answers[sender] = answer
 
     def ahead_of(self, place: int) -> int:
-        """Returns how many workloads get a round before the one at ``place`` here (from 0), by the middle of the answers."""
+        """Returns how many workloads get a round before the one at ``place`` here (from 0), by the median of the answers."""
         others = [
             sum(min(count, place + 1) for count in answer.before) + sum(min(count, place) for count in answer.after)
             for answer in self._answers.values()

@@ -26,22 +26,22 @@ class RoomNews:
         self._size: Figures | None = None
         """This node's size when it last looked; None while it takes no replicas."""
         self._has_news = False
-        self._look_s = self._send_s = float("-inf")
+        self._check_s = self._send_s = float("-inf")
 
     def replica_ended(self) -> None:
         self._has_news = True
 
     def tick(self) -> Effects:
         now, renew_s = self.local.now(), self.local.settings.renew_s
-        if now >= self._look_s:
-            self._look_s = now + renew_s
-            self._look_at_node()
+        if now >= self._check_s:
+            self._check_s = now + renew_s
+            self._check_own_room()
         if not self._has_news or now < self._send_s:
             return []
         self._has_news, self._send_s = False, now + renew_s
         return [self.local.send(peer, TryAgain()) for peer in self._coordinators()]
 
-    def _look_at_node(self) -> None:
+    def _check_own_room(self) -> None:
         room, terms = self._room(), self.local.traits.terms()
         is_closed = room.closed and self.local.traits.share() is None  # beside a closed share, the owner's work may wait for it
         is_open = self.local.epoch is not None and self._can_answer() and not is_closed and not self.local.cut_off()

@@ -32,14 +32,14 @@ class RoomSearch:
     is_complete: bool = False
     """True once it has found every node full."""
     is_retry: bool = False
-    """True if an earlier attempt has."""
+    """True if an earlier attempt has found every node full."""
 
     def after_full(self, asked: Collection[PeerId], sought: Collection[PeerId]) -> "RoomSearch":
         """Returns the search after a decision that found no room on the nodes ``asked``."""
         full = self.full.union(asked)
         return replace(self, full=full, slices=self.slices + 1, is_complete=full.issuperset(sought))
 
-    def again(self) -> "RoomSearch":
+    def for_next_attempt(self) -> "RoomSearch":
         """Returns the search for the attempt after a pause."""
         return RoomSearch(draw=self.draw, is_retry=self.is_retry or self.is_complete)
 
@@ -62,15 +62,15 @@ def next_slice(draws: CandidateDraws, search: RoomSearch, holders: Collection[Pe
     if not are_sliced(draws.view):
         return Slice(search.draw)
     slices = draws.slices()
-    sought = frozenset(peer for one in slices for peer in one)
-    if all(map(draws.found.envelope.steering.place, draws.replicas)):
+    sought = frozenset(peer for nodes in slices for peer in nodes)
+    if all(map(draws.workload.envelope.steering.place, draws.replicas)):
         return Slice(search.draw, sought.intersection(draws.with_data()))
-    if not is_any_draw_allowed(draws.view, draws.found):
+    if not is_any_draw_allowed(draws.view, draws.workload):
         if search.slices < len(slices):
             return Slice(search.draw, sought)
         # Nodes have come or gone during the lap. After so many decisions, members allow the draw of any slice.
         return Slice(max(range(len(slices)), key=lambda draw: len(set(slices[draw]) - search.full)), sought)
     lacking = sought.difference(holders)
     unasked = lacking - search.full
-    following = range(search.draw, search.draw + len(slices))
-    return Slice(next((draw for draw in following if not unasked.isdisjoint(slices[draw % len(slices)])), search.draw), lacking)
+    next_draws = range(search.draw, search.draw + len(slices))
+    return Slice(next((draw for draw in next_draws if not unasked.isdisjoint(slices[draw % len(slices)])), search.draw), lacking)
