@@ -5,10 +5,10 @@ nodes that act on the object are told again when its block is there. A lost anno
 protocol, costs half a second.
 """
 
-import asyncio
 from collections.abc import Callable, Iterable
 
 from veil.chain.ports import Chain
+from veil.concurrency.task_set import TaskSet
 from veil.errors import VeilError
 from veil.identity import peer_id_text
 from veil.mesh.ports import Mesh, PeerState
@@ -42,7 +42,7 @@ class Announcing:
         self._concerned = concerned
         self._clock = clock or SystemClock()
         self._announced_s: dict[PeerId, float] = {}
-        self._telling: set[asyncio.Task[None]] = set()
+        self._tasks = TaskSet()
         self._queued: set[PeerId] = set()
         """The members for which an announcement of a block is queued but not sent yet."""
         mesh.serve(SOON, self._serve)
@@ -74,9 +74,7 @@ class Announcing:
         ]
 
     def _send_soon(self, peer: PeerId) -> None:
-        task = asyncio.create_task(self._send(peer), name="announce a write")
-        self._telling.add(task)
-        task.add_done_callback(self._telling.discard)
+        self._tasks.start(self._send(peer), name="announce a write")
 
     async def _send(self, peer: PeerId) -> None:
         self._queued.discard(peer)

@@ -1,10 +1,11 @@
 """Fetches the parts of a workload that are not on the chain by its envelope's digests, and opens them where this node may."""
 
 from collections.abc import Collection, Iterable, Mapping
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import msgspec
 
+from veil.bounded_dict import BoundedDict
 from veil.errors import Forbidden, MeshUnavailable, NotFound, Untrusted
 from veil.identity import Identity
 from veil.mesh.holders import get_from
@@ -40,9 +41,9 @@ class Contents:
         self._mesh = mesh
         self._identity = identity
         self._projection = projection
-        self._bodies: dict[Digest, Body] = {}
-        self._parts: dict[_PartId, bytes] = {}
-        self._keys: dict[_PartId, Secret | None] = {}
+        self._bodies = BoundedDict[Digest, Body](CACHE_MAX)
+        self._parts = BoundedDict[_PartId, bytes](CACHE_MAX)
+        self._keys = BoundedDict[_PartId, Secret | None](CACHE_MAX)
         self._lent: dict[Digest, tuple[bytes, Secret]] = {}
         self.lendings = 0
         """How often :meth:`lend` changed what can be opened."""
@@ -54,7 +55,6 @@ class Contents:
         digest = Digest(envelope.body)
         if digest not in self._bodies:
             self._bodies[digest] = decode(await _fetch(self._mesh, digest, self._homes(envelope)), Body, max_bytes=BODY_MAX_BYTES)
-            _bound(self._bodies)
         return self._bodies[digest]
 
     async def annex(self, envelope: Envelope) -> Annex | None:
@@ -122,7 +122,6 @@ class Contents:
                 self._keys[part_id] = home_key(part, self._identity, part_id.life)
             except Forbidden:
                 self._keys[part_id] = None
-            _bound(self._keys)
         return self._keys[part_id] or (self._lent_key(part_id) if self.may_be_home(envelope) else None)
 
     async def adopt(self, envelope: Envelope, digest: Digest, key: Secret) -> None:
@@ -144,7 +143,9 @@ class Contents:
     def lend(self, keys: Mapping[Digest, Secret], *, life: bytes, instead_of: Iterable[Digest]) -> None:
         """Adds the ``keys`` that home nodes gave in this ``life`` of a namespace, and drops those of ``instead_of``."""
         changed = {*instead_of, *keys}
-        self._parts = {part_id: plaintext for part_id, plaintext in self._parts.items() if part_id.digest not in changed}
+        for part_id in list(self._parts):
+            if part_id.digest in changed:
+                del self._parts[part_id]
         self._lent = {digest: lent for digest, lent in self._lent.items() if digest not in changed}
         self._lent |= {digest: (life, key) for digest, key in keys.items()}
         self.lendings += 1
@@ -178,7 +179,6 @@ class Contents:
             if key is None:
                 return None
             self._parts[part_id] = open_part(await self._fetch_sealed(envelope, digest), key)
-            _bound(self._parts)
         return self._parts[part_id]
 
     async def _fetch_sealed(self, envelope: Envelope, digest: Digest) -> SealedPart:
@@ -200,9 +200,3 @@ async def _fetch(mesh: Mesh, digest: Digest, holders: Collection[PeerId]) -> byt
         return await get_from(mesh, digest, holders, deadline_s=FETCH_TIMEOUT_S)
     except NotFound as error:
         raise MeshUnavailable(f"no reachable member has content {digest.hex()[:16]}") from error
-
-
-def _bound(cache: dict[Any, Any]) -> None:
-    """Drops the oldest entries past CACHE_MAX."""
-    while len(cache) > CACHE_MAX:
-        cache.pop(next(iter(cache)))

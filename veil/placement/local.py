@@ -3,17 +3,17 @@
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
+from veil.bounded_dict import BoundedDict
 from veil.identity import Identity
-from veil.placement.demands import AskedDemands
 from veil.placement.effects import ROUND, Send
 from veil.placement.ports import ClusterView, EpochParts, Liveness
 from veil.placement.rules.draws import has_due_form
 from veil.placement.rules.policies import Traits
 from veil.placement.rules.ranking import Ranking
 from veil.placement.rules.standby import SigningTimes
-from veil.placement.settings import CLOCKS_APART_MAX_S, PlacementSettings
+from veil.placement.settings import CLOCKS_APART_MAX_S, ROUNDS_HELD_MAX, PlacementSettings
 from veil.placement.silence import SilentMembers
-from veil.types import Clock, ClusterId, PeerId, Random, Shard, Term
+from veil.types import Clock, ClusterId, Digest, PeerId, Random, Shard, Term
 from veil.wire.codec import Message
 from veil.wire.compatibility import ReleaseFeature
 from veil.wire.placement.rounds import Open
@@ -48,7 +48,8 @@ class Local:
     """The epoch before, for as long as rounds that were begun in it may go on."""
     next_epoch: Callable[[], EpochParts | None] = lambda: None
     """Returns the next epoch if its material is here. Pads are made for it before it is activated."""
-    demands: AskedDemands = field(default_factory=AskedDemands)
+    demands: BoundedDict[Digest, bytes] = field(default_factory=lambda: BoundedDict(ROUNDS_HELD_MAX))
+    """The encoded demands of recent rounds, which members evaluate and winners check."""
     probes_confirm: Callable[[PeerId], bool] = lambda peer: True
     """True unless a node that the mesh calls gone may still answer this one (:mod:`veil.placement.probes`)."""
     silent: SilentMembers = field(default_factory=SilentMembers)

@@ -1,8 +1,9 @@
 """Sends the one-way messages of rounds, several in one request where they wait for the same node."""
 
-import asyncio
 import logging
 from collections.abc import Callable, Sequence
+
+from tenacity import AsyncRetrying, retry_if_exception_type, wait_fixed
 
 from veil.errors import LimitExceeded, VeilError
 from veil.mesh.ports import Mesh
@@ -62,10 +63,16 @@ class Outbox:
             log.error("a message is not sent: %s", error.message)
             return
         deadline_s = self._local.now() + send.deadline_s
-        while (left_s := deadline_s - self._local.now()) > 0:
-            try:
-                await self._mesh.request(send.peer, send.protocol, payload, deadline_s=min(ATTEMPT_S, left_s))
+        # No jitter, and the node's own clock for the deadline, so that simulated histories repeat.
+        async for attempt in AsyncRetrying(retry=retry_if_exception_type(VeilError), wait=wait_fixed(RESEND_S)):
+            if (left_s := deadline_s - self._local.now()) <= 0:
                 return
-            except VeilError as error:
-                log.debug("%s to %s: %s", send.protocol, send.peer.hex()[:16], error.message)
-                await asyncio.sleep(RESEND_S)
+            with attempt:
+                await self._request(send, payload, min(ATTEMPT_S, left_s))
+
+    async def _request(self, send: Send, payload: bytes, deadline_s: float) -> None:
+        try:
+            await self._mesh.request(send.peer, send.protocol, payload, deadline_s=deadline_s)
+        except VeilError as error:
+            log.debug("%s to %s: %s", send.protocol, send.peer.hex()[:16], error.message)
+            raise

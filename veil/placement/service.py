@@ -6,17 +6,17 @@ view and the results of what it asked for, one at a time, and begins what it ask
 
 import asyncio
 import logging
-from collections.abc import Callable, Collection, Coroutine, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import Any
 
 from veil.chain.ports import Chain
 from veil.concurrency.loops import Backoff
+from veil.concurrency.task_set import TaskSet
 from veil.errors import Conflict, NotYet, VeilError
 from veil.identity import Identity
 from veil.mesh.holders import get_from
-from veil.mesh.ports import Mesh
+from veil.mesh.ports import Mesh, PeerState
 from veil.placement.committee.pads import PadStore
 from veil.placement.coordinator.notes import RoundSummary
 from veil.placement.core import Core
@@ -53,7 +53,6 @@ from veil.placement.gate.claims import ReplicaClaim, is_listed, needs_endorsemen
 from veil.placement.holder import Holder
 from veil.placement.liveness import MeshLiveness
 from veil.placement.local import Local
-from veil.placement.log.bystanders import bystanders
 from veil.placement.log.leaves import hash_of
 from veil.placement.outbox import ATTEMPT_S, Outbox
 from veil.placement.pad_work import PadWork
@@ -95,6 +94,9 @@ EXPECT_AGAIN_S = 1.0
 
 FETCH_DEADLINE_S = 3.0
 PUSH_DEADLINE_S = 2.0
+
+BYSTANDERS = 16
+"""How many nodes get the leaves of an append beside the winners: all, in a small cluster."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -165,13 +167,13 @@ class PlacementService:
         self._expected_s = float("-inf")
         self._wanted: list[WantedReplica] = []
         self._core = Core(self._local, storage.journal, capacity, reports, storage.pads, self._bindings_changed)
+        self._tasks = TaskSet(on_error=_log_failure)
         self._pad_work = PadWork(mesh, self._core, self._perform)
-        self._outbox = Outbox(mesh, self._local, receive=self._receive_own, spawn=self._spawn)
-        self._statuses = StatusBatches(mesh, self._core, self._perform, self._spawn)
+        self._outbox = Outbox(mesh, self._local, receive=self._receive_own, spawn=self._tasks.start)
+        self._statuses = StatusBatches(mesh, self._core, self._perform, self._tasks.start)
         self._view_moved = True
         self._woken = asyncio.Event()
         self._fetching: set[Digest] = set()
-        self._tasks: set[asyncio.Task[None]] = set()
         self._acting: list[Shard] = []
         self._unsubscribe: Callable[[], None] = lambda: None
         self._closed = False
@@ -188,16 +190,13 @@ class PlacementService:
         self._mesh.serve(PROBE, self._serve_probe)
         self._mesh.serve(PADS, self._pad_work.serve)
         self._unsubscribe = self._local.view.subscribe(self._view_changed)
-        self._spawn(self._run_ticks())
+        self._tasks.start(self._run_ticks())
 
     async def close(self) -> None:
         """Stops all tasks. What is bound stays so."""
         self._unsubscribe()
         self._closed = True
-        tasks = list(self._tasks)
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await self._tasks.close()
 
     @property
     def local(self) -> Local:
@@ -487,41 +486,26 @@ class PlacementService:
                 case SendStatus():
                     self._statuses.add(effect)
                 case AskHoldings():
-                    self._spawn(self._ask_holdings(effect))
+                    self._tasks.start(self._ask_holdings(effect))
                 case AnnounceHolding():
-                    self._spawn(self._announce(effect))
+                    self._tasks.start(self._announce(effect))
                 case ProbePeer():
-                    self._spawn(self._probe(effect.peer))
+                    self._tasks.start(self._probe(effect.peer))
                 case Evaluate():
-                    self._spawn(self._evaluate(effect))
+                    self._tasks.start(self._evaluate(effect))
                 case FetchContent() if effect.digest not in self._fetching:
                     self._fetching.add(effect.digest)
-                    self._spawn(self._fetch(effect))
+                    self._tasks.start(self._fetch(effect))
                 case MakePads() | AskPads() | CheckPads() | DropContent():
-                    self._spawn(self._pad_work.do(effect))
+                    self._tasks.start(self._pad_work.do(effect))
                 case Append():
-                    self._spawn(self._append(effect))
+                    self._tasks.start(self._append(effect))
                 case TakeTurn():
-                    self._spawn(self._take_turn(effect.shard))
+                    self._tasks.start(self._take_turn(effect.shard))
                 case Keep() | KeepLeaf() | KeepTakeover():
                     self._keep(effect)
                 case _:
                     pass
-
-    def _spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
-        task = asyncio.get_running_loop().create_task(work)
-        self._tasks.add(task)
-        task.add_done_callback(self._ended)
-        return task
-
-    def _ended(self, task: asyncio.Task[None]) -> None:
-        self._tasks.discard(task)
-        if task.cancelled() or (error := task.exception()) is None:
-            return
-        if isinstance(error, VeilError):
-            log.warning("placement: %s: %s", error.reason, error.message)
-        else:
-            log.critical("placement: %s", error, exc_info=error)
 
     async def _ask_holdings(self, effect: AskHoldings) -> None:
         """Asks a node which replicas it holds. A node asks itself without the mesh."""
@@ -606,7 +590,7 @@ class PlacementService:
             return
         try:
             await self._push(digest, effect.holders)
-            self._spawn(self._push(digest, bystanders(self._mesh, self._local.random, effect.holders)))
+            self._tasks.start(self._push(digest, self._draw_bystanders(effect.holders)))
             await self._chain.append_placements(effect.shard, effect.sequence, effect.root, effect.count, digest)
             outcome = "appended"
         except NotYet as error:
@@ -651,3 +635,16 @@ class PlacementService:
         for result in await asyncio.gather(*pushes, return_exceptions=True):
             if isinstance(result, BaseException) and not isinstance(result, VeilError | OSError):
                 raise result
+
+    def _draw_bystanders(self, winners: Collection[PeerId]) -> list[PeerId]:
+        """Draws further nodes to store an append's leaves, so that having the leaves does not reveal a winner."""
+        alive = [member.peer for member in self._mesh.members() if member.state is PeerState.ALIVE and member.peer not in winners]
+        lots = {peer: self._local.random.bytes(8) for peer in alive}
+        return sorted(alive, key=lambda peer: lots[peer])[:BYSTANDERS]
+
+
+def _log_failure(error: BaseException) -> None:
+    if isinstance(error, VeilError):
+        log.warning("placement: %s: %s", error.reason, error.message)
+    else:
+        log.critical("placement: %s", error, exc_info=error)

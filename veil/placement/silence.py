@@ -12,9 +12,9 @@ coordinator asks one more member, or abandons the round after ``release_s``. A c
 coordinator does not sign.
 """
 
-from collections import OrderedDict
 from collections.abc import Sequence
 
+from veil.bounded_dict import BoundedDict
 from veil.placement.settings import SILENCES_REMEMBERED_MAX
 from veil.types import ClusterId, PeerId
 from veil.wire.nodes import KeyEpoch
@@ -26,7 +26,7 @@ class SilentMembers:
     """Holds the members that were found silent, each with its round; the oldest is forgotten."""
 
     def __init__(self) -> None:
-        self._silent: OrderedDict[tuple[bytes, PeerId], None] = OrderedDict()
+        self._silent = BoundedDict[tuple[bytes, PeerId], None](SILENCES_REMEMBERED_MAX)
         self._last: PeerId | None = None
 
     def has(self, round: bytes, member: PeerId) -> bool:
@@ -48,6 +48,4 @@ class SilentMembers:
             return False
         self._last = PeerId(epoch.committee[statement.member - 1])
         self._silent[statement.round, self._last] = None
-        while len(self._silent) > SILENCES_REMEMBERED_MAX:
-            self._silent.popitem(last=False)
         return True

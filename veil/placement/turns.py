@@ -1,8 +1,10 @@
 """Serves the requester first that was served longest ago, so that a flood of requests delays only its sender."""
 
-from collections import Counter, OrderedDict
+from collections import Counter
 from collections.abc import Callable, Hashable, Iterable
 from typing import Generic, TypeVar
+
+from veil.bounded_dict import BoundedDict
 
 K = TypeVar("K", bound=Hashable)
 T = TypeVar("T")
@@ -15,7 +17,7 @@ class Turns(Generic[K]):
     """Orders askers by when each was last served. An idle asker gains only the next turn, however long it was idle."""
 
     def __init__(self) -> None:
-        self._served: OrderedDict[K, int] = OrderedDict()
+        self._served = BoundedDict[K, int](SERVED_REMEMBERED_MAX)
         self._count = 0
 
     def take(self, asker: K) -> None:
@@ -23,8 +25,6 @@ class Turns(Generic[K]):
         self._count += 1
         self._served[asker] = self._count
         self._served.move_to_end(asker)
-        if len(self._served) > SERVED_REMEMBERED_MAX:
-            self._served.popitem(last=False)
 
     def order(self, waiting: Iterable[T], asker_of: Callable[[T], K]) -> list[T]:
         """Returns the first item of each asker in turn, then the second of each.

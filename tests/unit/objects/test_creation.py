@@ -130,7 +130,7 @@ async def test_the_others_are_told_before_something_is_written(world: Any) -> No
         node.chain.expected.clear()
     for _ in range(3):
         announcing.announce_write(HELLO)
-    await asyncio.gather(*announcing._telling)
+    await asyncio.gather(*announcing._tasks)
     assert [len(node.chain.expected) for node in world.nodes] == [0, 1, 1]
 
 
@@ -141,7 +141,7 @@ async def test_in_a_large_cluster_those_who_act_are_told(world: Any, monkeypatch
     for node in world.nodes:
         node.chain.expected.clear()
     announcing.announce_write(HELLO)
-    await asyncio.gather(*announcing._telling)
+    await asyncio.gather(*announcing._tasks)
     assert [len(node.chain.expected) for node in world.nodes] == [0, 0, 1]
 
 
@@ -164,7 +164,7 @@ async def test_those_who_act_are_told_again_when_the_block_is_there(world: Any, 
     monkeypatch.setattr(announcing, "announce_write", lambda where: None)
     monkeypatch.setattr(announcing, "_concerned", lambda where: [world.first.identity.peer_id, world.nodes[2].identity.peer_id])
     await world.first.writer.apply(valid(a_workload()), None)
-    await asyncio.gather(*announcing._telling)
+    await asyncio.gather(*announcing._tasks)
     assert words == [(2, True)]
 
 
@@ -174,7 +174,7 @@ async def test_the_objects_of_one_block_are_one_word(world: Any, monkeypatch: py
     for blocks in (1, 2):
         for name in "abc":
             announcing.announce_block(object_id("default", name))
-        await asyncio.gather(*announcing._telling)
+        await asyncio.gather(*announcing._tasks)
         assert len(words) == blocks
 
 

@@ -11,9 +11,9 @@ In both cases the replica must have no other holder (:mod:`veil.placement.commit
 """
 
 import logging
-from collections import OrderedDict
 from dataclasses import dataclass
 
+from veil.bounded_dict import BoundedDict
 from veil.errors import CiphertextInvalid, FheUnavailable, SignatureInvalid, Untrusted, WireInvalid
 from veil.fhe.sharing import SHARE_BYTES
 from veil.placement.committee.holders import KnownHolders
@@ -77,13 +77,13 @@ class KeyKeeper:
     def __init__(self, local: Local, holders: KnownHolders) -> None:
         self.local = local
         self._holders = holders
-        self._grants: OrderedDict[tuple[Digest, PeerId, RoundId], _Grant] = OrderedDict()
-        self._early: OrderedDict[tuple[RoundId, PeerId], _EarlyRequest] = OrderedDict()
-        self._parts: OrderedDict[Digest, bytes] = OrderedDict()
-        self._winners: OrderedDict[RoundId, set[PeerId]] = OrderedDict()
-        self._verified: OrderedDict[tuple[Digest, PeerId], None] = OrderedDict()
+        self._grants = BoundedDict[tuple[Digest, PeerId, RoundId], _Grant](ROUNDS_HELD_MAX)
+        self._early = BoundedDict[tuple[RoundId, PeerId], _EarlyRequest](ROUNDS_HELD_MAX)
+        self._parts = BoundedDict[Digest, bytes](ROUNDS_HELD_MAX)
+        self._winners = BoundedDict[RoundId, set[PeerId]](DECISIONS_REMEMBERED_MAX)
+        self._verified = BoundedDict[tuple[Digest, PeerId], None](DECISIONS_REMEMBERED_MAX)
         """The decisions and takeovers that this member has verified, by transcript and winner."""
-        self._successors: OrderedDict[Digest, ReplicaKey] = OrderedDict()
+        self._successors = BoundedDict[Digest, ReplicaKey](DECISIONS_REMEMBERED_MAX)
         """The replica that has taken over each place, by the hash of its leaf."""
 
     def on_key_request(self, sender: PeerId, request: AnyKeyRequest, *, may_wait: bool = True) -> Effects:
@@ -98,8 +98,6 @@ class KeyKeeper:
                 opened, winner = self._check_round(sender, request), PeerId(request.winner)
             if may_wait and request.piece == "template" and bound is not None and not is_bound(self.local, bound, final=True):
                 self._early[RoundId(opened.round), winner] = _EarlyRequest(sender, request, bound, until_s)
-                while len(self._early) > ROUNDS_HELD_MAX:
-                    self._early.popitem(last=False)
                 return []
             digest = Digest(self._requested_part(opened, winner, request))
         except (SignatureInvalid, WireInvalid, CiphertextInvalid, FheUnavailable, Untrusted) as error:
@@ -109,8 +107,6 @@ class KeyKeeper:
             self._holders.endorser.grant(opened, winner)
         leaf = bound.leaf if bound is not None and request.piece == "template" else None
         self._grants[digest, winner, RoundId(opened.round)] = _Grant(opened, winner, request.piece, leaf, until_s)
-        while len(self._grants) > ROUNDS_HELD_MAX:
-            self._grants.popitem(last=False)
         return self._serve(digest, opened)
 
     def _serve(self, digest: Digest, opened: Open) -> Effects:
@@ -146,8 +142,6 @@ class KeyKeeper:
         if content is None or not keys:
             return []
         self._parts[digest] = content
-        while len(self._parts) > ROUNDS_HELD_MAX:
-            self._parts.popitem(last=False)
         effects: Effects = []
         for key in keys:
             if self._has_no_rival(self._grants[key]):
@@ -220,15 +214,9 @@ class KeyKeeper:
             if not self.local.serves_term(term) or not self.local.may_act(coordinator, shard, term):
                 raise Untrusted("it is of another term, or a coordinator of a higher rank answers")
             takeovers.check_places(self.local, takeover, workload)
-        self._successors |= successors
+        self._successors.update(successors)
         self._verified[decision] = None
-        self._forget_oldest()
         return opened
-
-    def _forget_oldest(self) -> None:
-        for remembered in (self._verified, self._winners, self._successors):
-            while len(remembered) > DECISIONS_REMEMBERED_MAX:
-                remembered.popitem(last=False)
 
     def _check_choice(self, parts: EpochParts, opened: Open, request: KeyRequest | MarkKeyRequest) -> None:
         """Checks that the round chose the request's winner, and records that. Raises Untrusted.
@@ -245,7 +233,6 @@ class KeyKeeper:
             raise Untrusted("the round has shown the resources to as many nodes as it may")
         self._verified[decision] = None
         self._winners.setdefault(round, set()).add(winner)
-        self._forget_oldest()
 
     def _requested_part(self, opened: Open, winner: PeerId, request: AnyKeyRequest) -> bytes:
         """Returns the digest of the part whose key is asked for. Raises Untrusted with the reason."""

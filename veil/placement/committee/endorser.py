@@ -9,8 +9,7 @@ Nothing here is durable: the holder keeps the signatures. A winner that gets too
 round, starts nothing and gives the replica back.
 """
 
-from collections import OrderedDict
-
+from veil.bounded_dict import BoundedDict
 from veil.placement.gate.claims import endorsement_of, needs_endorsements
 from veil.placement.local import Local
 from veil.placement.log.leaves import key_of
@@ -31,7 +30,7 @@ class Endorser:
 
     def __init__(self, local: Local) -> None:
         self.local = local
-        self._granted_until_s: OrderedDict[tuple[bytes, ReplicaKey], float] = OrderedDict()
+        self._granted_until_s = BoundedDict[tuple[bytes, ReplicaKey], float](GRANTS_MAX)
         self._adopts_until_s = float("-inf")
         self._last_old_block = self._last_old_term = 0
         self._follow_policy()
@@ -42,7 +41,7 @@ class Endorser:
         if self.local.has_read_chain():
             self._follow_policy()
         grants = self._granted_until_s
-        while grants and (len(grants) > GRANTS_MAX or next(iter(grants.values())) < now):
+        while grants and next(iter(grants.values())) < now:
             grants.popitem(last=False)
 
     def _follow_policy(self) -> None:

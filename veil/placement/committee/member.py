@@ -9,6 +9,7 @@ import logging
 from collections import Counter, OrderedDict
 from collections.abc import Callable, Iterator, Sequence
 
+from veil.bounded_dict import BoundedDict
 from veil.errors import CiphertextInvalid, FheUnavailable, SignatureInvalid, StorageUnavailable, WireInvalid
 from veil.monitoring import metrics, traces
 from veil.placement import reasons
@@ -86,12 +87,12 @@ class CommitteeMember:
         """The rounds of each candidate's telemetry, oldest first."""
         self._pad_names: dict[tuple[PeerId, RoundId], Digest] = {}
         """The pads under which telemetry came, by name."""
-        self._unread: OrderedDict[tuple[PeerId, RoundId], tuple[Telemetry, Signed]] = OrderedDict()
+        self._unread = BoundedDict[tuple[PeerId, RoundId], tuple[Telemetry, Signed]](TELEMETRY_PASSED_MAX)
         """Differences under pads that are not here yet."""
-        self._first_uses: OrderedDict[Digest, tuple[PeerId, RoundId]] = OrderedDict()
+        self._first_uses = BoundedDict[Digest, tuple[PeerId, RoundId]](DIGESTS_REMEMBERED_MAX)
         self._requests: OrderedDict[RoundId, Request] = OrderedDict()
-        self._signed_telemetry: OrderedDict[tuple[PeerId, RoundId], Signed] = OrderedDict()
-        self._searches: OrderedDict[RoundId, CommitSearch] = OrderedDict()
+        self._signed_telemetry = BoundedDict[tuple[PeerId, RoundId], Signed](TELEMETRY_PASSED_MAX)
+        self._searches = BoundedDict[RoundId, CommitSearch](ROUNDS_HELD_MAX)
         self._evaluations = EvaluationQueue(local)
 
     # telemetry
@@ -124,7 +125,7 @@ class CommitteeMember:
 
     def on_pads(self) -> Effects:
         """Reads the telemetry that waited for pads which have now arrived."""
-        unread, self._unread = self._unread, OrderedDict()
+        unread, self._unread = self._unread, BoundedDict(TELEMETRY_PASSED_MAX)
         return [
             effect
             for (signer, _), (telemetry, signed) in unread.items()
@@ -132,19 +133,12 @@ class CommitteeMember:
         ]
 
     def _trim(self, signer: PeerId) -> None:
+        """Forgets the oldest telemetry of ``signer`` that no round awaits, and the requests beyond the limit."""
         rounds = self._rounds_of.get(signer, [])
         for round in [round for round in rounds if not self._is_awaited(round)][:-ROUNDS_PER_CANDIDATE_MAX]:
             rounds.remove(round)
             self._telemetry.pop((signer, round), None)
             self._pad_names.pop((signer, round), None)
-        while len(self._unread) > TELEMETRY_PASSED_MAX:
-            self._unread.popitem(last=False)
-        while len(self._signed_telemetry) > TELEMETRY_PASSED_MAX:
-            self._signed_telemetry.popitem(last=False)
-        while len(self._first_uses) > DIGESTS_REMEMBERED_MAX:
-            self._first_uses.popitem(last=False)
-        while len(self._searches) > ROUNDS_HELD_MAX:
-            self._searches.popitem(last=False)
         while len(self._requests) > ROUNDS_HELD_MAX:
             self._forget_request()
 
@@ -254,7 +248,7 @@ class CommitteeMember:
             return []
         entries = [entry for entry in self._requests.values() if entry.open.demand == demand_digest]
         if entries:
-            self.local.demands.keep(demand_digest, content)
+            self.local.demands[demand_digest] = content
         return [effect for entry in entries for effect in self._advance(entry)]
 
     def look_again(self) -> Effects:

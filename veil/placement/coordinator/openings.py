@@ -1,12 +1,12 @@
 """Makes the message that opens a round: which nodes it asks, with which circuit, and under which name."""
 
-from collections import OrderedDict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
 from msgspec import structs
 
+from veil.bounded_dict import BoundedDict
 from veil.fhe.circuits.spec import EXACT_MIN
 from veil.placement import reasons
 from veil.placement.coordinator.attempts import handout_for
@@ -63,7 +63,7 @@ class RoundOpenings:
     def __init__(self, local: Local, sites: SiteRefusals) -> None:
         self.local = local
         self._sites = sites
-        self._used_ids: OrderedDict[RoundId, None] = OrderedDict()
+        self._used_ids = BoundedDict[RoundId, None](ROUNDS_HELD_MAX)
 
     def plan(
         self, group: list[BacklogEntry], epoch: KeyEpoch, workload: AnchoredWorkload, holders: Mapping[int, PeerId]
@@ -149,8 +149,6 @@ class RoundOpenings:
         while (name := round_name(opened, self.local.peer)) in self._used_ids:
             opened = structs.replace(opened, expires_s=opened.expires_s + 1)  # the same one in the same second is another round
         self._used_ids[name] = None
-        while len(self._used_ids) > ROUNDS_HELD_MAX:
-            self._used_ids.popitem(last=False)
         return structs.replace(opened, round=name)
 
     def keeps_company(self, plan: RoundPlan, opened: Open) -> bool:

@@ -6,12 +6,12 @@ the promise is in the journal before the answer leaves.
 """
 
 import logging
-from collections import Counter, OrderedDict
+from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import Any
 
+from veil.bounded_dict import BoundedDict
 from veil.errors import FheUnavailable, SignatureInvalid, StorageUnavailable, WireInvalid
 from veil.placement import reasons
 from veil.placement.effects import Effects, FetchContent, Send
@@ -123,12 +123,12 @@ class Candidate:
         self.lives = EnteredLives(local.view, counters)
         self._recent = RecentOffers(local)
         self._rules = OwnRules(local)
-        self._rounds: OrderedDict[RoundId, _Commitment] = OrderedDict()
-        self._offers: OrderedDict[tuple[RoundId, tuple[int, ...]], _PendingOffer] = OrderedDict()
+        self._rounds = BoundedDict[RoundId, _Commitment](ROUNDS_HELD_MAX)
+        self._offers = BoundedDict[tuple[RoundId, tuple[int, ...]], _PendingOffer](ROUNDS_HELD_MAX)
         """Offers by round and replicas: a second offer in one round is of replicas that another node refused."""
-        self._early_shares: OrderedDict[RoundId, dict[int, ContentKeyShare]] = OrderedDict()
+        self._early_shares = BoundedDict[RoundId, dict[int, ContentKeyShare]](ROUNDS_HELD_MAX)
         """Key shares that came before their offer."""
-        self._deferred_openings: OrderedDict[RoundId, tuple[PeerId, Open, Signed]] = OrderedDict()
+        self._deferred_openings = BoundedDict[RoundId, tuple[PeerId, Open, Signed]](ROUNDS_HELD_MAX)
         """Openings of workloads that are not in this view yet, or that came before this node's first pads."""
         self._marks = OwnMarks(local)
         self._cover_s = 0.0
@@ -160,7 +160,6 @@ class Candidate:
         workload = find_workload(self.local.view, ObjectId(opened.object_id))
         if workload is None or workload.generation < opened.generation:
             self._deferred_openings[round] = (sender, opened, signed)
-            _trim(self._deferred_openings)
             return []
         try:
             free, own_score = self.vacancies.free_for(opened.object_id), self._score(parts, workload, opened, sender)
@@ -170,11 +169,9 @@ class Candidate:
             return []
         if telemetry is None:
             self._deferred_openings[round] = (sender, opened, signed)
-            _trim(self._deferred_openings)
             return []
         commit = self.local.send(sender, Commit(round=round, telemetry=telemetry.digest))
         self._rounds[round] = _Commitment(signed, sender, telemetry, commit)
-        _trim(self._rounds)
         self.local.traits.answered(workload.object_id)
         self._owner_news.note_round(opened)
         return [commit]
@@ -336,7 +333,6 @@ class Candidate:
             return [self._decline(sender, offer, round, reasons.STALE)]
         deadline_s = self.local.now() + self.local.settings.offer_s
         self._offers[round, offer.replicas] = pending = _PendingOffer(offer, opened, sender, workload, deadline_s)
-        _trim(self._offers)
         early = self._early_shares.pop(round, {}).values()
         pending.shares = {share.member: share.share for share in early if share.part == workload.envelope.resources}
         return [FetchContent(Digest(workload.envelope.resources), workload=workload.object_id), *renewals]
@@ -366,7 +362,6 @@ class Candidate:
         self._offers[round, opened.replicas] = previous or _PendingOffer(
             offer, opened, sender, workload, deadline_s, places=places
         )
-        _trim(self._offers)
         request = self.local.sign(TakeoverKeyRequest(takeover=signed, piece="resources"))
         fetch = FetchContent(Digest(workload.envelope.resources), workload=workload.object_id)
         return [fetch, *(Send(PeerId(peer), request) for peer in parts.key_epoch.committee)]
@@ -393,7 +388,6 @@ class Candidate:
         waiting = [pending for (offer_round, _), pending in self._offers.items() if offer_round == round and not pending.answer]
         if not waiting and round in self._rounds:
             self._early_shares.setdefault(round, {})[share.member] = share
-            _trim(self._early_shares)
         effects: Effects = []
         for pending in waiting:
             if share.part == pending.workload.envelope.resources:
@@ -403,7 +397,7 @@ class Candidate:
 
     def tick(self) -> Effects:
         """Looks again at what waits for the view, asks again for missing parts, and declines what never became complete."""
-        deferred, self._deferred_openings = self._deferred_openings, OrderedDict()
+        deferred, self._deferred_openings = self._deferred_openings, BoundedDict(ROUNDS_HELD_MAX)
         effects: Effects = [effect for opening in deferred.values() for effect in self.on_open(*opening)]
         for pending in self._offers.values():
             if pending.answer is not None:
@@ -568,8 +562,3 @@ class Candidate:
 
     def _decline(self, coordinator: PeerId, offer: Offer, round: RoundId, reason: str) -> Send:
         return self.local.send(coordinator, Decline(round=round, replicas=offer.replicas, reason=reason))
-
-
-def _trim(held: OrderedDict[Any, Any]) -> None:
-    while len(held) > ROUNDS_HELD_MAX:
-        held.popitem(last=False)

@@ -5,11 +5,11 @@ depends on the boxes alone, so a member that spoils them learns nothing about th
 """
 
 import logging
-from collections import OrderedDict
 from dataclasses import dataclass, field
 
 from msgspec import structs
 
+from veil.bounded_dict import BoundedDict
 from veil.errors import FheUnavailable, PartialInvalid, Untrusted
 from veil.fhe.ports import Opened
 from veil.placement.effects import Effects, Send
@@ -50,14 +50,12 @@ class OwnMarks:
 
     def __init__(self, local: Local) -> None:
         self.local = local
-        self._rounds: OrderedDict[Signed, _RoundState] = OrderedDict()
+        self._rounds = BoundedDict[Signed, _RoundState](ROUNDS_HELD_MAX)
         """The rounds by their signed opening."""
 
     def on_boxes(self, parts: EpochParts, opened: Open, boxes: MarkBoxes, *, willing: bool) -> Effects:
         """Answers the boxes of an opening that the caller has checked; boxes of the same quorum get the same answer again."""
         state = self._rounds.setdefault(boxes.open, _RoundState(willing))
-        while len(self._rounds) > ROUNDS_HELD_MAX:
-            self._rounds.popitem(last=False)
         if boxes.members not in state.answers:
             answer = self._answer(parts, opened, boxes, state) if len(state.answers) < QUORUMS_MAX else None
             if answer is None:

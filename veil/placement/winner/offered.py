@@ -3,9 +3,9 @@
 Where demands are pads, their contents are needed for it (:mod:`veil.objects.padded`). Committee members have them already.
 """
 
-from collections import OrderedDict
 from collections.abc import Callable
 
+from veil.bounded_dict import BoundedDict
 from veil.errors import SignatureInvalid, WireInvalid
 from veil.placement.effects import Effects, FetchContent
 from veil.placement.local import Local
@@ -26,7 +26,7 @@ class WaitingOffers:
     def __init__(self, local: Local, take: Take) -> None:
         self.local = local
         self._take = take
-        self._waiting: OrderedDict[tuple[PeerId, Offer], tuple[FetchContent, float]] = OrderedDict()
+        self._waiting = BoundedDict[tuple[PeerId, Offer], tuple[FetchContent, float]](ROUNDS_HELD_MAX)
         """The waiting offers, each with its demand and until when that is waited for."""
 
     def on_offer(self, sender: PeerId, offer: Offer) -> Effects:
@@ -34,14 +34,12 @@ class WaitingOffers:
         if demand is None:
             return self._take(sender, offer)
         self._waiting.setdefault((sender, offer), (demand, self.local.now() + self.local.settings.offer_s / 2))
-        while len(self._waiting) > ROUNDS_HELD_MAX:
-            self._waiting.popitem(last=False)
         return [demand]
 
     def on_content(self, digest: Digest, content: bytes | None) -> Effects:
         if content is None or not any(demand.digest == digest for demand, _ in self._waiting.values()):
             return []
-        self.local.demands.keep(digest, content)
+        self.local.demands[digest] = content
         return self._pass_on(lambda demand, _: demand.digest == digest)
 
     def tick(self) -> Effects:

@@ -6,6 +6,7 @@ coordinator gets to hear the refusal itself: to the workload's owner it could on
 
 from typing import NamedTuple
 
+from veil.bounded_dict import BoundedDict
 from veil.placement.local import Local
 from veil.placement.rules.eligibility import AnchoredWorkload
 from veil.placement.settings import ROUNDS_HELD_MAX
@@ -27,7 +28,7 @@ class OwnRules:
 
     def __init__(self, local: Local) -> None:
         self.local = local
-        self._refusals: dict[tuple[PeerId, bytes, int], _GivenRefusal] = {}
+        self._refusals = BoundedDict[tuple[PeerId, bytes, int], _GivenRefusal](ROUNDS_HELD_MAX)
 
     def refusal(self, coordinator: PeerId, opened: Open, workload: AnchoredWorkload, needs: MachineNeeds) -> SiteRefusal | None:
         """Returns the rule that refuses the coordinator's offer; None if none does."""
@@ -35,8 +36,6 @@ class OwnRules:
         self._refusals.pop(key, None)
         if (refusal := self._ask(workload, needs)) is not None:
             self._refusals[key] = _GivenRefusal(refusal, needs, self.local.now() + self.local.settings.round_s)
-        if len(self._refusals) > ROUNDS_HELD_MAX:
-            del self._refusals[next(iter(self._refusals))]
         return refusal
 
     def has_refused(self, coordinator: PeerId, opened: Open, workload: AnchoredWorkload) -> bool:

@@ -7,6 +7,7 @@ node and asks for more marks.
 
 from dataclasses import astuple, dataclass
 
+from veil.bounded_dict import BoundedDict
 from veil.placement.local import Local
 from veil.placement.settings import ROUNDS_HELD_MAX
 from veil.types import Figures
@@ -32,7 +33,7 @@ class RecentOffers:
 
     def __init__(self, local: Local) -> None:
         self.local = local
-        self._answers: dict[Question, _Answer] = {}
+        self._answers = BoundedDict[Question, _Answer](ROUNDS_HELD_MAX)
 
     def note_answer(self, opened: Open, *, took: bool, refused_with: Figures | None) -> None:
         """Notes an answer. Only a refusal that is the node's own doing belongs here: no coordinator may silence a node."""
@@ -43,8 +44,6 @@ class RecentOffers:
         took_among = (before.took_among if before else frozenset()).union(opened.replicas if took else ())
         self._answers.pop(_question(opened), None)
         self._answers[_question(opened)] = _Answer(self.local.now() + self.local.settings.round_s, took_among, refused_with)
-        if len(self._answers) > ROUNDS_HELD_MAX:
-            del self._answers[next(iter(self._answers))]
 
     def refuses(self, opened: Open, free: Figures) -> bool:
         """True if the node refused the same question, and has no more of any resource than it had then."""

@@ -26,7 +26,6 @@ from veil.objects.padded import DemandPads
 from veil.objects.sealing import EpochKeys, encrypt_demand
 from veil.placement.committee.pads import HeldPads
 from veil.placement.committee.request import demand_vector
-from veil.placement.demands import AskedDemands
 from veil.placement.effects import FetchContent
 from veil.placement.local import Local
 from veil.placement.settings import DEV
@@ -199,7 +198,7 @@ def test_a_winner_takes_what_its_figures_ask_for_and_nothing_else(homes):
     demand = home.demand(key=key)
 
     def takes(figures, sent, content=b"", with_key=key):
-        winner.demands.keep(opened(sent).demand, content or encode(sent))
+        winner.demands[opened(sent).demand] = content or encode(sent)
         return is_asked_for(winner, opened(sent), figures, with_key)
 
     assert takes(resources(), demand)
@@ -210,7 +209,7 @@ def test_a_winner_takes_what_its_figures_ask_for_and_nothing_else(homes):
     question = signed_again(demand, difference=padded(home.demand(key=key)).difference)
     assert evaluated(question) is not None, "members cannot see what is asked"
     assert not takes(resources(), question)
-    winner.demands = AskedDemands()
+    winner.demands.clear()
     assert not is_asked_for(winner, opened(demand), resources(), key)
 
 
@@ -229,7 +228,7 @@ def test_an_offer_waits_for_the_demand_of_its_round(homes):
     assert offers.tick() == []
     offers.on_offer(HOME.peer_id, offer)
     assert len(taken) == 2, "it is here now"
-    local.demands = AskedDemands()
+    local.demands.clear()
     offers.on_offer(HOME.peer_id, offer)
     local.clock.time_s += local.settings.offer_s
     assert offers.tick() == []

@@ -7,6 +7,7 @@ import logging
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from veil.bounded_dict import BoundedDict
 from veil.monitoring import metrics
 from veil.placement import reasons
 from veil.placement.coordinator.appends import WaitingLeaf
@@ -68,7 +69,7 @@ class TakeoverOffers:
         self._conditions = conditions
         self._waiting = waiting
         self._open: dict[RoundId, _OpenTakeover] = {}
-        self._outgrown: dict[ObjectId, int] = {}
+        self._outgrown = BoundedDict[ObjectId, int](ROUNDS_HELD_MAX)
         """The template of each workload that is larger than its predecessor. No further node needs to see its figures."""
 
     @property
@@ -147,8 +148,6 @@ class TakeoverOffers:
         offer = self._take_answered(signer, decline.round, "Declined")
         if offer is not None and decline.reason == reasons.OUTGROWN:
             self._outgrown[ObjectId(offer.open.object_id)] = offer.open.generation
-            if len(self._outgrown) > ROUNDS_HELD_MAX:
-                del self._outgrown[next(iter(self._outgrown))]
 
     def _take_answered(self, signer: PeerId, round: bytes, outcome: str) -> _OpenTakeover | None:
         offer = self._open.get(RoundId(round))

@@ -6,9 +6,9 @@ places it is told. Each place is offered once. Nothing here is durable: what is 
 A successor waits up to 15 s (3 s in ``dev``) for its predecessor to stop.
 """
 
-from collections import OrderedDict
 from dataclasses import dataclass, field
 
+from veil.bounded_dict import BoundedDict
 from veil.placement import reasons
 from veil.placement.coordinator.leases import Lease
 from veil.placement.effects import Effects
@@ -45,7 +45,7 @@ class KnownPlaces:
     def __init__(self, local: Local) -> None:
         self.local = local
         self._by_heir: dict[ObjectId, _Inheritance] = {}
-        self._used: OrderedDict[Digest, None] = OrderedDict()
+        self._used = BoundedDict[Digest, None](USED_REMEMBERED_MAX)
         self._to_prompt: list[Lease] = []
 
     def note_retired(self, key: ReplicaKey, lease: Lease | None) -> None:
@@ -119,5 +119,3 @@ class KnownPlaces:
     def use(self, heir: ObjectId, place: Bound) -> None:
         del self._by_heir[heir].vacant[hash_of(place.leaf)]
         self._used[hash_of(place.leaf)] = None
-        while len(self._used) > USED_REMEMBERED_MAX:
-            self._used.popitem(last=False)
