@@ -6,6 +6,12 @@ from importlib.util import find_spec
 from veil.errors import ConfigInvalid
 
 
+def require_node_parts() -> None:
+    """Raises ConfigInvalid in a client's installation, before a command reads or writes a node's files."""
+    if find_spec("libp2p") is None:
+        raise explain_missing(ModuleNotFoundError(name="libp2p"))
+
+
 def explain_missing(error: ModuleNotFoundError) -> ConfigInvalid:
     if sys.platform == "win32":
         return ConfigInvalid(f"this command needs the module {error.name}, which Windows lacks", hint="run Veil in WSL")

@@ -14,6 +14,7 @@ from veil.cli.founding.backup import backup
 from veil.cli.founding.reset import reset
 from veil.cli.founding.restore import restore
 from veil.cli.groups import CommandGroup
+from veil.cli.missing_parts import require_node_parts
 from veil.cli.nodes.cordon import cordon, drain, uncordon
 from veil.cli.nodes.evict import evict
 from veil.cli.nodes.exposure import exposure
@@ -77,6 +78,7 @@ def run(directory: Path, log_level: str) -> None:
     from veil.processes import memory
     from veil.settings.loading import ENV_FILE, env_lines, load_settings, unknown_variables
 
+    require_node_parts()
     memory.keep_little()
     memory.collect_rarely()
     settings = load_settings(directory)
