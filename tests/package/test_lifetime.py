@@ -96,7 +96,7 @@ def test_debian_12_with_the_last_release_is_taken_over_with_its_data() -> None:
         await lab.run("sed -i s/^RestartSec=5/RestartSec=2/ /etc/systemd/system/veil-chain.service; touch /opt/veil/notes.txt")
 
         for server in servers:
-            await _update(server, "Without internet", servers)
+            await _update(server, "Without internet", servers, blocks_pause=True)
             assert server.says("/usr/local/bin/veil --version") == f"veil {__version__}"
             assert server.says("ps -o user:16= -C geth,cometbft").split() == ["veil-chain"] * 2, "it has the new unit"
             assert server.says("systemctl is-enabled veil-chain veil-node").split() == ["enabled"] * 2
@@ -147,16 +147,22 @@ async def _refuse_a_wrong_setting(server: DebianMachine) -> None:
     await server.run("sed -i /^VEIL_NODE_QUOTA=many/d /var/lib/veil/node.env")
 
 
-async def _update(server: DebianMachine, heading: str, servers: Sequence[DebianMachine]) -> None:
-    """Another organisation writes all the while, and no container of any machine may stop."""
+async def _update(server: DebianMachine, heading: str, servers: Sequence[DebianMachine], *, blocks_pause: bool = False) -> None:
+    """Another organisation writes all the while, and no container of any machine may stop.
+
+    ``blocks_pause``: the registry lets no validator withdraw, so a write may answer that the chain stands.
+    """
     containers, processes = [other.containers() for other in servers], server.says(SERVICES).split()
     assert all(containers)
     writer = next(other for other in servers if other is not server)
-    updating, writes = asyncio.create_task(server.follow(heading)), 0
+    updating, writes = asyncio.create_task(server.follow(heading)), []
     while not updating.done():
-        await writer.run(CONFIG_MAP % f"{server.operator.name}-{(writes := writes + 1)}")
+        writes.append(await writer.operator.types(CONFIG_MAP % f"{server.operator.name}-{len(writes)}"))
         await asyncio.wait([updating], timeout=2)
-    print(await updating, f"{writes} writes of another organisation succeeded meanwhile")
+    errors = [write.err for write in writes if write.code]
+    print(await updating, f"{len(errors)} of another organisation's {len(writes)} writes failed meanwhile", sep="\n")
+    assert [error for error in errors if not (blocks_pause and "the chain stands" in error)] == []
+    await writer.run(CONFIG_MAP % f"after-{server.operator.name}")
     assert not set(server.says(SERVICES).split()) & {"0", *processes}
     assert await servers[0].run("veil exec workload/hello -- wget -qO- http://hello:8080/") == "hello"
     assert [other.containers() for other in servers] == containers
