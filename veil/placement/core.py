@@ -349,11 +349,12 @@ class Core:
         self._disk_full = disk_error
         return effects
 
-    def on_content(self, digest: Digest, content: bytes | None) -> Effects:
-        """Hands the result of a FetchContent to the roles."""
-        roles = (self.member, self.keys, self.offers, self.candidate, self.holdings, self.held_pads)
+    def on_content(self, digest: Digest, content: bytes | None, *, is_new: bool = False) -> Effects:
+        """Hands the result of a FetchContent to the roles. ``is_new``: this node did not have the content before."""
+        roles = (self.member, self.keys, self.offers, self.candidate, self.holdings)
         with self.holdings.together():
-            return self._report_locally([effect for role in roles for effect in role.on_content(digest, content)])
+            effects = [effect for role in roles for effect in role.on_content(digest, content)]
+            return self._report_locally(effects + self.held_pads.on_content(digest, content, is_new=is_new))
 
     def on_pads_made(self, epoch: int, batch: Digest, made: Made | None) -> Effects:
         """Handles the result of a MakePads; ``made`` is None if it failed."""

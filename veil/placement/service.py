@@ -567,8 +567,9 @@ class PlacementService:
         return evaluation.result
 
     async def _fetch(self, effect: FetchContent) -> None:
-        digest, holders, content = effect.digest, list(effect.holders), None
+        digest, holders, content, is_new = effect.digest, list(effect.holders), None, False
         try:
+            is_new = not await self._mesh.has(digest)
             if effect.workload:
                 holders += [*self._local.view.homes(ObjectId(effect.workload)), *sorted(self._local.committee())]
             content = await get_from(self._mesh, digest, holders, deadline_s=FETCH_DEADLINE_S, size_bytes=effect.size_bytes)
@@ -577,7 +578,7 @@ class PlacementService:
             await asyncio.sleep(REFETCH_S)
         finally:
             self._fetching.discard(digest)
-        self._perform(self._core.on_content(digest, content))
+        self._perform(self._core.on_content(digest, content, is_new=is_new))
 
     async def _append(self, effect: Append) -> None:
         """Sends an append, and reports whatever comes of it, so that it is tried again."""

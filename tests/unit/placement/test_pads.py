@@ -338,12 +338,19 @@ def test_who_says_that_anothers_batch_is_its_own_neither_has_it_nor_keeps_it_fro
     thief = COMMITTEE[2]
     for peer in (thief, CANDIDATE.peer_id):
         pair.ask(peer, batch)
-    stolen, own = pair.held.on_content(batch, made.content)
+    stolen, own = pair.held.on_content(batch, made.content, is_new=True)
     assert stolen == CheckPads(1, thief, batch, made.content)
     assert pair.held.on_checked(thief, batch, None) == [DropContent(batch)]
     pair.check(own)
     assert not pair.files.has(thief, batch)
     assert pair.files.has(CANDIDATE.peer_id, batch)
+
+
+def test_a_node_cannot_have_a_stored_content_deleted_by_calling_it_its_batch(pair) -> None:
+    digest = sha256(secret := b"another organisation's sealed Secret")
+    pair.ask(CANDIDATE.peer_id, digest)
+    assert pair.held.on_content(digest, secret) == [CheckPads(1, CANDIDATE.peer_id, digest, secret)]
+    assert pair.held.on_checked(CANDIDATE.peer_id, digest, None) == []
 
 
 def test_a_member_asks_again_for_what_does_not_come_and_then_gives_up(pair) -> None:

@@ -85,6 +85,8 @@ class _BatchFetch:
     until_s: float
     is_here: bool = False
     """True while the batch is being checked."""
+    is_new: bool = False
+    """True if the content came only for this check. A node can name any digest, so no other content may be dropped."""
     turn_ends_s: float | None = None
     """When the fetch stops counting against AT_ONCE; None while the batch waits for its turn."""
 
@@ -156,13 +158,13 @@ class HeldPads:
         makers = [maker for maker, digest in self._fetches if digest == batch and not self.local.seems_gone(maker)]
         return FetchContent(batch, tuple(makers or sorted(self.local.committee())), size_bytes=BATCH_BYTES)
 
-    def on_content(self, batch: Digest, content: bytes | None) -> Effects:
+    def on_content(self, batch: Digest, content: bytes | None, *, is_new: bool = False) -> Effects:
         effects: Effects = []
         for (maker, digest), fetch in self._fetches.items():
             if digest == batch and content is None:
                 fetch.turn_ends_s = self.local.now()
             if digest == batch and content is not None and not fetch.is_here:
-                fetch.is_here = True
+                fetch.is_here, fetch.is_new = True, is_new
                 self._checked_s.setdefault(maker, deque(maxlen=CHECKED_MAX)).append(self.local.now())
                 effects.append(CheckPads(fetch.epoch, maker, batch, content))
         return effects
@@ -174,7 +176,7 @@ class HeldPads:
             return []
         if pads is None:
             log.warning("a batch of pads from %s has an invalid proof", maker.hex()[:16])
-            return [DropContent(batch)]
+            return [DropContent(batch)] if fetch.is_new else []
         try:
             replaced = self._store.put(fetch.epoch, maker, batch, pads)
         except StorageUnavailable as error:
