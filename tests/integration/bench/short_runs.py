@@ -40,6 +40,7 @@ ALONE = {
         }
         | {"bench.chain.__main__.unavailable": lambda: "tests/e2e/test_channel.py runs a cluster with a channel"},
     ),
+    "bench.chain.libraries": ShortRun("", "without web3"),
     "bench.chain.calls": ShortRun(
         "--blocks 1 --block-time 1 --json", "calls_a_block", {"bench.chain.calls.SETTLING_BLOCKS": 1, "bench.chain.calls.SEEN": 1}
     ),
