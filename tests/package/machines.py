@@ -68,7 +68,10 @@ class DebianMachine:
         command += [f"--bind-ro={DIST}/debian-{self._debian}-amd64:/srv/veil", "/usr/local/sbin/first-process"]
         entering = "".join(f"echo $$ > {group}/cgroup.procs; " for group in self._make_cgroups())
         spawner = psutil.Popen(
-            ["sh", "-ec", entering + 'exec "$@"', "sh", *command], stdin=subprocess.DEVNULL, env=os.environ | _NSPAWN
+            ["sh", "-ec", entering + 'exec "$@"', "sh", *command],
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.DEVNULL,
+            env=os.environ | _NSPAWN,
         )
         self._spawner = spawner
         (first,) = eventually(lambda: [child for child in spawner.children() if child.name() == "systemd"], what="it boots")
