@@ -13,8 +13,7 @@ from veil.manifest.datasets import datasets_of
 from veil.manifest.features import features_of, registry_of
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.references import Objects
-from veil.wire.images import FROM_HOME
-from veil.wire.needs import SHARED, Feature, MachineNeeds
+from veil.wire.needs import FROM_HOME, SHARED, Feature, MachineNeeds
 
 _EVERY_NODES = frozenset({"docker.io", ""})
 """No node refuses Docker Hub, nor an image without a registry."""

@@ -1,8 +1,11 @@
-"""Lists the images that a cluster allows; the registry holds a Merkle root over their manifests."""
+"""Has the messages about images: the list that a cluster allows, and the pieces that a holder fetches from a home node.
+
+The registry holds a Merkle root over the allowed manifests.
+"""
 
 import re
 from collections.abc import Collection
-from typing import Annotated
+from typing import Annotated, Literal
 
 from eth_hash.auto import keccak
 from msgspec import Meta
@@ -11,13 +14,14 @@ from veil.errors import InvalidInput
 from veil.types import Digest
 from veil.wire.codec import Message
 from veil.wire.merkle import proof_of, root_of
-from veil.wire.scalars import Bytes32
+from veil.wire.names import Label
+from veil.wire.scalars import Bytes32, UInt
+
+IMAGE_PIECE = "image-piece/1"
+PIECE_MAX_BYTES = 512 << 10
 
 IMAGES_MAX = 4096
 """How many manifests one list may have."""
-
-FROM_HOME = "#home"
-"""Follows the digest beside a template if the image comes from the namespace's home nodes. A holder puts its scope there."""
 
 EVERY_IMAGE = Digest(bytes(32))
 """The root that allows all images."""
@@ -69,3 +73,19 @@ def manifest_of(image: str) -> bytes:
 def image_leaf(manifest: bytes) -> Digest:
     """Returns a manifest's leaf, hashed twice as the registry does it."""
     return Digest(keccak(keccak(manifest)))
+
+
+class ImagePieceQuestion(Message, frozen=True, tag="veil/image-piece-question.1"):
+    """Asks for bytes of the manifest, config or layer with this SHA-256."""
+
+    namespace: Label
+    digest: Bytes32
+    offset: UInt
+    count: Annotated[int, Meta(ge=1, le=PIECE_MAX_BYTES)]
+
+
+class ImagePiece(Message, frozen=True, tag="veil/image-piece.1"):
+    """Has fewer bytes than were asked for only at the blob's end. Only a holder hears that a blob is absent."""
+
+    outcome: Literal["given", "absent", "refused"]
+    data: Annotated[bytes, Meta(max_length=PIECE_MAX_BYTES)] = b""

@@ -15,6 +15,9 @@ Shared = Literal["hostNetwork", "hostPID", "hostIPC"]
 
 SHARED: tuple[Shared, ...] = get_args(Shared)
 
+FROM_HOME = "#home"
+"""Follows the digest beside a template if the image comes from the namespace's home nodes. A holder puts its scope there."""
+
 
 class Feature(StrEnum):
     """Names something that every machine does for a template, and that a Kubernetes cluster may be unable to do."""

@@ -15,6 +15,7 @@ from veil.placement.rules.ranking import shard_of
 from veil.wire.channel import Attested, HeadsQuestion, LedgerQuestion
 from veil.wire.claims import ClaimAddress
 from veil.wire.codec import Message, encode
+from veil.wire.images import ImagePieceQuestion
 from veil.wire.merkle import leaf_hash
 from veil.wire.peers.audits import AuditQuestion
 from veil.wire.peers.autoscalers import AutoscalersQuestion
@@ -23,7 +24,6 @@ from veil.wire.peers.consents import ConsentsQuestion
 from veil.wire.peers.containers import ContainersQuestion
 from veil.wire.peers.down_marks import MarkDownQuestion
 from veil.wire.peers.execs import AttachOpen, EphemeralAdd, ExecInput, ExecNext, ExecOpen, PortOpen, RestartOne
-from veil.wire.peers.images import ImagePieceQuestion
 from veil.wire.peers.kept import KeptContents
 from veil.wire.peers.lending import GuestsQuestion, StatementQuestion, SumsQuestion
 from veil.wire.peers.logs import LogNext, LogOpen

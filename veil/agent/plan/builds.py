@@ -26,7 +26,7 @@ from veil.runtime.images.reference import ImageReference, has_registry, parse_re
 from veil.runtime.images.registries import Registries
 from veil.runtime.ports import Runtime
 from veil.types import Obj, Secret
-from veil.wire.images import FROM_HOME
+from veil.wire.needs import FROM_HOME
 
 log = logging.getLogger(__name__)
 

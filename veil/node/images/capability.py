@@ -12,8 +12,8 @@ from veil.runtime.images.namespace_images import NamespaceImages
 from veil.runtime.images.reference import ImageReference
 from veil.types import NamespaceId, PeerId, namespace_of
 from veil.wire.codec import decode, encode
+from veil.wire.images import IMAGE_PIECE, ImagePiece, ImagePieceQuestion
 from veil.wire.objects import namespace_id
-from veil.wire.peers.images import IMAGE_PIECE, ImagePiece, ImagePieceQuestion
 
 
 class ImagesCapability(Capability):

@@ -14,7 +14,7 @@ from veil.runtime.images.oci import MAX_MANIFEST_BYTES, Descriptor, sha256
 from veil.runtime.images.reference import ImageReference
 from veil.types import Clock, PeerId
 from veil.wire.codec import decode, encode
-from veil.wire.peers.images import IMAGE_PIECE, PIECE_MAX_BYTES, ImagePiece, ImagePieceQuestion
+from veil.wire.images import IMAGE_PIECE, PIECE_MAX_BYTES, ImagePiece, ImagePieceQuestion
 
 log = logging.getLogger(__name__)
 

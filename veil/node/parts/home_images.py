@@ -9,7 +9,7 @@ from veil.runtime.images.namespace_images import NamespaceImages
 from veil.runtime.images.reference import parse_reference
 from veil.types import Obj
 from veil.wire.compatibility import HOME_IMAGES
-from veil.wire.images import FROM_HOME
+from veil.wire.needs import FROM_HOME
 from veil.wire.objects import namespace_id
 
 

@@ -23,8 +23,8 @@ from veil.runtime.images.reference import parse_reference
 from veil.settings.groups import KubernetesSettings
 from veil.wire.codec import decode, encode
 from veil.wire.compatibility import HOME_IMAGES
+from veil.wire.images import IMAGE_PIECE, PIECE_MAX_BYTES, ImagePiece, ImagePieceQuestion
 from veil.wire.needs import MachineNeeds
-from veil.wire.peers.images import IMAGE_PIECE, PIECE_MAX_BYTES, ImagePiece, ImagePieceQuestion
 from veil.wire.peers.status import STATUS
 from veil.wire.placement.rounds import InstanceStatus
 
@@ -69,7 +69,9 @@ async def test_only_a_holder_of_the_namespace_gets_it(world):
     assert not early.done()
     await world.hold(world.host, [claim := world.true_claim(world.host, DATABASE)])
     assert await source.document((await early).layers[0]) == LAYER.gzipped
-    assert await outcome(world.host, "other") == await outcome(world.host, "../images/other") == "refused"
+    assert await outcome(world.host, "other") == "refused"
+    with pytest.raises(MeshUnavailable):
+        await outcome(world.host, "../images/other")
     for false in (claim, ReplicaClaim(world.append(world.leaf(liar, DATABASE))), world.true_claim(liar, DATABASE, replica=1)):
         await world.send(liar, STATUS, world.batch(false))
         assert await outcome(liar) == "refused"
