@@ -35,7 +35,7 @@ def main(architecture: str) -> None:
         for archive in _write_archives(build, Path(scratch)):
             with archive.open("rb") as file:
                 print(f"{hashlib.file_digest(file, 'sha256').hexdigest()}  dist/{archive.name}  ({file.tell() / 1e6:.0f} MB)")
-            shutil.move(archive, CHECKOUT / "dist" / archive.name)
+            shutil.move(archive, CHECKOUT / "dist" / archive.name)  # noqa: TID251 - a finished archive, which can be built again
 
 
 def _write_archives(build: Build, scratch: Path) -> tuple[Path, Path]:

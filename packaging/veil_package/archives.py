@@ -11,6 +11,7 @@ import yaml
 from veil.founding.units import PREFIX
 from veil.installer.files import SYSTEM_FILES
 from veil.members_chain.programs.install import GoModule
+from veil.processes.subprocesses import start_blocking
 from veil_package import conda
 from veil_package.build import AMD64, HERE, Build, run
 from veil_package.go import GoProgram, compile_program
@@ -41,7 +42,7 @@ def write_deb(build: Build, tree: Path, target: Path, version: str, time_s: int)
 def write_tar(build: Build, tree: Path, target: Path) -> None:
     with (
         target.open("wb") as file,
-        subprocess.Popen([conda.tool(build, "pigz"), "--no-name"], stdin=subprocess.PIPE, stdout=file, env={}) as pigz,
+        start_blocking([str(conda.tool(build, "pigz")), "--no-name"], stdin=subprocess.PIPE, stdout=file, env={}) as pigz,
         tarfile.open(fileobj=pigz.stdin, mode="w|", format=tarfile.GNU_FORMAT) as archive,
     ):
         archive.add(tree, tree.name, filter=_owned_by_root)

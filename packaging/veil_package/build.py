@@ -3,11 +3,12 @@
 import hashlib
 import os
 import shutil
-import subprocess
 import sys
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
+
+from veil.processes import subprocesses
 
 HERE = Path(__file__).parent
 CHECKOUT = HERE.parents[1]
@@ -60,12 +61,14 @@ def run(*command: str | Path, cwd: Path = CHECKOUT, env: dict[str, str] | None =
     inherited = {name: value for name, value in os.environ.items() if name in _PASSED_ON or name.lower().endswith("_proxy")}
     fixed = {"LC_ALL": "C.UTF-8", "TZ": "UTC", "PYTHONHASHSEED": "0", "PYTHONDONTWRITEBYTECODE": "1", "PYTHONNOUSERSITE": "1"}
     try:
-        process = subprocess.run(command, cwd=cwd, env=inherited | fixed | (env or {}), capture_output=True, text=True)
+        process = subprocesses.run(
+            list(map(str, command)), cwd=cwd, env=inherited | fixed | (env or {}), capture_output=True, text=True
+        )
     except FileNotFoundError:
         sys.exit(f"{command[0]} is not installed, and the build needs it (docs/how-to/install.md#build-the-package)")
     if process.returncode:
         sys.exit(f"{process.stdout}{process.stderr}\n{command[0]} failed: see its output above")
-    return process.stdout
+    return str(process.stdout)
 
 
 def link_into(source: Path, target: Path) -> None:

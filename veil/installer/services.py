@@ -27,7 +27,7 @@ _ANSWERS = "answers"
 
 
 @dataclass(frozen=True, slots=True)
-class Service:
+class RunningService:
     unit: str
     directory: Path
 
@@ -82,15 +82,15 @@ def new_faults(before: Mapping[str, str], now: Mapping[str, str]) -> list[str]:
     return [] if _ANSWERS in before else [message for check, message in now.items() if check not in before]
 
 
-def services_in_use() -> list[Service]:
+def services_in_use() -> list[RunningService]:
     """Returns the chain's service first. veil-containers is none of them: a restart of it would stop the containers."""
     services = []
     for unit in (CHAIN_UNIT, NODE_UNIT):
         if (directory := units.unit_directory(unit)) and units.is_in_use(unit):
-            services.append(Service(unit, directory))
+            services.append(RunningService(unit, directory))
     return services
 
 
-def runs_from(service: Service, prefix: Path) -> bool:
+def runs_from(service: RunningService, prefix: Path) -> bool:
     words = units.show(service.unit, "ExecStart").replace("=", " ").split()
     return any(Path(word).resolve().is_relative_to(prefix.resolve() / "bin") for word in words if word.startswith("/"))

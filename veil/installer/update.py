@@ -11,12 +11,12 @@ from veil.durable import replace_file
 from veil.errors import Conflict, VeilError
 from veil.founding import units
 from veil.installer.files import Installation
-from veil.installer.services import Service, runs_from
+from veil.installer.services import RunningService, runs_from
 from veil.installer.unit_edits import carry_edits
 from veil.wire.compatibility import release_of
 
 
-def update(installation: Installation, source: Path, services: Sequence[Service], *, from_deb: bool) -> None:
+def update(installation: Installation, source: Path, services: Sequence[RunningService], *, from_deb: bool) -> None:
     """Returns when ``services`` work on the release in ``source``. It can run again. Raises VeilError, OSError."""
     steps = Steps()
     with steps.step(f"Veil {__version__} accepts this machine's configuration"):
@@ -41,7 +41,7 @@ def update(installation: Installation, source: Path, services: Sequence[Service]
 
 
 @contextmanager
-def _stopped(services: Sequence[Service]) -> Iterator[None]:
+def _stopped(services: Sequence[RunningService]) -> Iterator[None]:
     """The chain stops first: its validator takes a while to withdraw, and the node has to be back within a lease."""
     try:
         for service in services:
@@ -54,7 +54,7 @@ def _stopped(services: Sequence[Service]) -> Iterator[None]:
             units.systemctl("start", service.unit)
 
 
-def _check(installation: Installation, services: Sequence[Service]) -> None:
+def _check(installation: Installation, services: Sequence[RunningService]) -> None:
     if release_of(installation.version) > release_of(__version__):
         raise Conflict(
             f"Veil {installation.version} is installed, and {__version__} cannot open what that has stored",

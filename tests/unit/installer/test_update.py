@@ -11,7 +11,7 @@ from veil import __version__
 from veil.errors import ConfigInvalid, Conflict
 from veil.founding import units
 from veil.installer.files import SYSTEM_FILES, Installation
-from veil.installer.services import Service, new_faults
+from veil.installer.services import RunningService, new_faults
 from veil.installer.update import update
 
 
@@ -42,7 +42,7 @@ def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Machine:
     monkeypatch.setattr(units, "has_systemd", lambda: False)
     monkeypatch.setattr(units, "COPIES", tmp_path)
     monkeypatch.setattr("os.sync", lambda: None)
-    services = [Mock(Service, unit=unit, directory=tmp_path / "node") for unit in ("chain", "node")]
+    services = [Mock(RunningService, unit=unit, directory=tmp_path / "node") for unit in ("chain", "node")]
     return Machine(installation, write_release(tmp_path / "new", __version__), services, calls)
 
 
