@@ -26,7 +26,7 @@ def test_the_list_has_the_commands_with_the_option_but_those_that_look_for_no_ob
 
     context = click.Context(veil)
     found = {name for name in veil.list_commands(context) if has_it(veil.get_command(context, name))}
-    assert found - {"apply", "convert", "diff", "fits", "login"} == set(NAMESPACED)
+    assert found - {"apply", "convert", "diff", "fits", "image", "login"} == set(NAMESPACED)
 
 
 def test_installing_programs_gets_no_namespace() -> None:

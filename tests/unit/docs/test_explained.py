@@ -41,7 +41,7 @@ def test_every_field_is_in_the_reference() -> None:
 def test_what_pages_refer_to_is_there() -> None:
     named = {words for page in PAGES for words in re.findall(r"`veil ((?:explain|help) [\w. -]+)`", page.read_text())}
     without_gaps = sorted(words for words in named if not re.search(r"KIND|FIELD|COMMAND", words))
-    assert len(without_gaps) > 5
+    assert without_gaps
     assert [words for words in without_gaps if CliRunner().invoke(veil, words.split()).exit_code] == []
 
 

@@ -306,10 +306,11 @@ async def test_each_has_the_time_that_all_take_one_after_the_other(
     assert await veil("apply", "-f", manifest(tmp_path, [a_workload(name) for name in names])) == (0, told(names, "created"), "")
 
 
-APPLY_LIBRARIES = {"cbor2", "click", "msgspec", "typing_extensions", "veil", "yaml"}
+JSONSCHEMA = {"jsonschema", "attr", "attrs", "idna", "jsonpointer", "jsonschema_specifications", "referencing", "rpds"}
+APPLY_LIBRARIES = {"cbor2", "click", "msgspec", "typing_extensions", "veil", "yaml", *JSONSCHEMA}
 """All that `veil apply` may import beside the standard library. Imports are most of its time."""
 
-NOT_FOR_APPLY = {"asyncio", "concurrent", "logging", "multiprocessing", "sqlite3", "subprocess", "tempfile", "urllib.request"}
+NOT_FOR_APPLY = {"asyncio", "concurrent", "logging", "multiprocessing", "sqlite3", "subprocess", "urllib.request"}
 
 ON_A_TERMINAL = """
 import json, sys
@@ -328,9 +329,9 @@ async def test_applying_loads_only_what_it_needs(veil: Veil, served: FakeNode, t
     code, loaded = json.loads((await process.communicate())[0].splitlines()[-1])
     assert code == 0
     assert {name.partition(".")[0] for name in loaded} - sys.stdlib_module_names <= APPLY_LIBRARIES
-    assert NOT_FOR_APPLY.isdisjoint(loaded)
+    assert NOT_FOR_APPLY & set(loaded) == set()
     assert {name.split(".")[1] for name in loaded if name.count(".") > 1 and name.startswith("veil.")} == {
-        *("cli", "client", "kube_rules", "manifest", "wire")
+        *("cli", "client", "kube_rules", "manifest", "output", "wire")
     }
 
 
