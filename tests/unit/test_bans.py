@@ -1,5 +1,6 @@
 """The product uses a banned name only on a line that says why. A wider exception would cover each later ban too."""
 
+import pkgutil
 import re
 import tomllib
 from pathlib import Path
@@ -17,6 +18,12 @@ def is_unexplained(line: str) -> bool:
     if found := _NOQA.search(line):
         return not found["codes"] or (RULE in found["codes"] and bool(found["file"] or not found["reason"]))
     return "ruff:" in line and RULE in line
+
+
+def test_each_banned_name_of_veil_exists() -> None:
+    """Ruff says nothing when a renamed function leaves its ban behind."""
+    banned = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["ruff"]["lint"]["flake8-tidy-imports"]["banned-api"]
+    assert [pkgutil.resolve_name(name) for name in banned if name.startswith("veil.")]
 
 
 def test_no_folder_or_file_of_the_product_is_exempt() -> None:
