@@ -34,7 +34,7 @@ class Content(StrEnum):
     LOGS = "logs and resource use of replicas"
     SEALED = "confidential templates, exact resources and other sealed objects"
     SECRETS = "Secrets and ConfigMaps"
-    IMAGES = "images loaded for the namespace, whose home node learns which layers a winner lacks"
+    IMAGES = "loaded images: a winner gets any whose digest it knows, and the home node learns which layers it lacks"
     COMMANDS = "commands in containers and connections to all of their ports"
     TRANSCRIPTS = "transcripts of rounds"
     NODE = "free capacity, metrics and troubles of a node"
@@ -64,7 +64,7 @@ READERS: Mapping[Content, Mapping[Party, Extent]] = {
     Content.LOGS: _for(Party.VIEWER, Party.HOME, own=(Party.WINNER,)),
     Content.SEALED: _for(Party.VIEWER, Party.HOME, own=(Party.WINNER,)),
     Content.SECRETS: _for(Party.HOME, own=(Party.WINNER, Party.VIEWER)),
-    Content.IMAGES: _for(Party.WINNER, Party.HOME),
+    Content.IMAGES: _for(own=(Party.WINNER, Party.HOME)),
     Content.COMMANDS: _for(Party.HOME, own=(Party.WINNER,)),
     Content.TRANSCRIPTS: _for(Party.COMMITTEE, own=(Party.COORDINATOR,)),
     Content.NODE: _for(),
