@@ -5,12 +5,13 @@ whole. It is verified again on every read, because disks lie too. The calls bloc
 waits for the disk.
 """
 
+import fcntl
 import hashlib
 import os
 import tempfile
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import IO
 
@@ -80,16 +81,17 @@ class BlobStore:
     @contextmanager
     def receive(self, digest: Digest) -> Iterator[Receiving]:
         """Keeps what is written inside. Raises DigestMismatch at the end, and keeps nothing, if it is another content."""
-        descriptor, name = tempfile.mkstemp(prefix=_UNFINISHED, dir=self.directory)
-        temporary = Path(name)
-        try:
-            with os.fdopen(descriptor, "wb") as file:
-                receiving = Receiving(file)
-                yield receiving
-                self._check(receiving, digest)
-            temporary.replace(self.path(digest))
-        finally:
-            temporary.unlink(missing_ok=True)
+        with self._locked(fcntl.LOCK_SH):
+            descriptor, name = tempfile.mkstemp(prefix=_UNFINISHED, dir=self.directory)
+            temporary = Path(name)
+            try:
+                with os.fdopen(descriptor, "wb") as file:
+                    receiving = Receiving(file)
+                    yield receiving
+                    self._check(receiving, digest)
+                temporary.replace(self.path(digest))
+            finally:
+                temporary.unlink(missing_ok=True)
 
     @contextmanager
     def resume(self, digest: Digest) -> Iterator[Receiving]:
@@ -143,12 +145,22 @@ class BlobStore:
         self.path(digest).unlink(missing_ok=True)
 
     def sweep(self) -> None:
-        """Removes what a killed process left unfinished. Only while nothing is being received."""
-        for path in self.directory.glob(f"{_UNFINISHED}*"):
-            path.unlink(missing_ok=True)
+        """Removes what a killed process left unfinished. While a command or the node writes, that waits for the next sweep."""
+        with suppress(BlockingIOError), self._locked(fcntl.LOCK_EX | fcntl.LOCK_NB):
+            for path in self.directory.glob(f"{_UNFINISHED}*"):
+                path.unlink(missing_ok=True)
         for path in self.directory.glob(f"{_BEGUN}*"):
             if time.time() - path.stat().st_mtime > BEGUN_KEPT_S:
                 path.unlink(missing_ok=True)
+
+    @contextmanager
+    def _locked(self, operation: int) -> Iterator[None]:
+        descriptor = os.open(self.directory, os.O_RDONLY)
+        try:
+            fcntl.flock(descriptor, operation)
+            yield
+        finally:
+            os.close(descriptor)
 
     def path(self, digest: Digest) -> Path:
         """Where the content is, if it is here."""

@@ -100,3 +100,11 @@ def test_what_was_written_is_synced_once(store, monkeypatch, parts):
         for part in parts[1:]:
             receiving.write(part)
     assert len(synced) == len(parts)
+
+
+def test_a_starting_node_leaves_what_a_command_is_writing(tmp_path) -> None:
+    command, node = BlobStore(tmp_path), BlobStore(tmp_path)
+    with command.receive(digest := sha256(b"keys")) as receiving:
+        receiving.write(b"keys")
+        node.sweep()
+    assert node.read(digest) == b"keys"
