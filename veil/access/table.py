@@ -28,6 +28,7 @@ class Content(StrEnum):
     """What there is to read."""
 
     PUBLISHED = "names, labels, selectors, replica counts and policies; accounts and nodes with their addresses"
+    HIDDEN_NAMES = "names and labels of objects, where the namespace hides them; editors read them too"
     PUBLIC = "public templates; what members say of themselves"
     PLACES = "nodes, statuses and rounds of replicas"
     NAMES = "places to which names of services lead, and connections there"
@@ -58,6 +59,7 @@ def _for(*all_of_it: Party, own: Collection[Party] = ()) -> Mapping[Party, Exten
 
 READERS: Mapping[Content, Mapping[Party, Extent]] = {
     Content.PUBLISHED: _for(*Party),
+    Content.HIDDEN_NAMES: _for(Party.VIEWER, Party.HOME, own=(Party.WINNER,)),
     Content.PUBLIC: _for(*(party for party in Party if party is not Party.READER)),
     Content.PLACES: _for(Party.COORDINATOR, Party.VIEWER, Party.HOME, own=(Party.COMMITTEE, Party.WINNER)),
     Content.NAMES: _for(Party.WINNER, Party.HOME),

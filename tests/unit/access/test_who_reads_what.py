@@ -77,7 +77,7 @@ async def test_every_party_reads_what_the_table_says(whole: Whole, tmp_path: Pat
     anchored = whole.found(*(row.envelope for kind in ANCHORED.values() for row in whole.node.state.projection.objects(kind)))
     assert (anchored, kept) == ({Content.PUBLISHED}, {Content.PUBLIC}), "what the chain has, and what members keep for each other"
     for party in Party:
-        promised = {content for content in Content if READERS[content][party] is Extent.ALL}
+        promised = {content for content in whole.signs if READERS[content][party] is Extent.ALL}
         open_to_it = anchored if party is Party.READER else anchored | kept
         assert promised <= found[party] | open_to_it, f"the table promises more to {party}"
 
