@@ -91,10 +91,20 @@ LABEL_REPLICA = "veil.dev/replica"
 TEMPLATE_GENERATION = "veil.dev/template-generation"
 """This annotation says in which generation what a Workload runs, or where it may run, last changed."""
 
+ALIAS = "veil.dev/alias"
+"""This annotation says what the chain calls an object whose name is hidden (:mod:`veil.wire.aliases`)."""
+
 LABEL_BORROWER = "veil.dev/borrower"
 """A lender's API shows each guest with this label, which names the guest's organisation."""
 LABEL_WORKLOAD = "veil.dev/workload"
 """The label of an Instance, and of its Pod, that names its Workload."""
+
+
+def public_name(obj: Obj) -> str:
+    """Returns what the chain calls a stored object, or an Instance's Workload."""
+    if obj.get("kind") == "Instance":
+        return str(obj["spec"].get("alias") or obj["spec"]["workload"])
+    return str((obj["metadata"].get("annotations") or {}).get(ALIAS) or obj["metadata"]["name"])
 
 
 def namespace_of(object_id: bytes) -> NamespaceId:

@@ -89,6 +89,15 @@ class Access:
             return False
         return account in self.owners(namespace) or Right.WRITE in Right(self._projection.rights(namespace, space.owner, account))
 
+    def knows_names(self, peer: PeerId, namespace: NamespaceId) -> bool:
+        """Whether ``peer`` may have the key to the namespace's names: as a home node, or for an operator with any right there."""
+        node, space = self._projection.node(peer), self._projection.object(KINDS["Namespace"], namespace_object_id(namespace))
+        if node is None or space is None or not node.is_member:
+            return False
+        if peer in self.homes(namespace) or (account := node.confirmed_operator) in self.owners(namespace):
+            return True
+        return account is not None and bool(self._projection.rights(namespace, space.owner, account))
+
     # accounts
 
     def sees(self, account: Address, obj: Obj) -> bool:

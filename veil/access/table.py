@@ -142,6 +142,7 @@ REQUESTS: Mapping[str, Collection[Content]] = {
     "logs-next/1": (Content.LOGS,),
     "logs-open/1": (Content.LOGS,),
     "move-turns/1": (Content.PLACES,),
+    "name-key/1": (Content.HIDDEN_NAMES,),
     "names-deposit/1": TAKEN,
     "object-keys/1": (Content.SECRETS,),
     "port-open/1": (Content.COMMANDS,),

@@ -64,8 +64,9 @@ from veil.objects.canonical import Admitted
 from veil.objects.metadata.finalizers import FOREGROUND, ORPHAN, client_finalizers, finalizers_of, is_waiting
 from veil.objects.metadata.notes import ObjectNotes, with_pod_notes
 from veil.objects.overtaking import retry_if_overtaken
+from veil.store.names import find_public
 from veil.store.objects import ObjectStore
-from veil.types import Clock, Obj, Random, rfc3339
+from veil.types import Clock, Obj, Random, public_name, rfc3339
 from veil.wire.compatibility import POD_RULES
 
 STRATEGIC = "application/strategic-merge-patch+json"
@@ -234,6 +235,8 @@ class Verbs:
         self._require_namespace(kind, obj)
         metadata = obj["metadata"]
         self._require_free(kind, metadata.get("namespace", ""), metadata["name"])
+        if kind.stored == "Instance":
+            self._require_present_name(obj)
         rights.check_visible(caller, obj)
         obj["metadata"] = {key: value for key, value in metadata.items() if key not in _SERVERS_METADATA[:4]}
         obj["metadata"].pop("resourceVersion", None)
@@ -562,6 +565,12 @@ class Verbs:
                 "" if is_shown(kind, live) else f"it exists as another kind: all kinds that are {kind.stored}s share their names"
             )
             raise AlreadyExists(f'{kind.resource.qualified} "{name}" already exists', hint=hint)
+
+    def _require_present_name(self, instance: Obj) -> None:
+        """Raises Conflict if the Workload has just moved between its alias and its name: the replica would get two Instances."""
+        workload = find_public(self._store, "Workload", instance["metadata"]["namespace"], public_name(instance))
+        if workload is not None and workload["metadata"]["name"] != instance["spec"]["workload"]:
+            raise Conflict(f"the Workload is called {workload['metadata']['name']} now")
 
     def _require_namespace(self, kind: Kind, obj: Obj) -> None:
         namespace = obj["metadata"].get("namespace", "")

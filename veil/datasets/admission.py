@@ -7,6 +7,8 @@ import asyncio
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
 
+from msgspec.structs import replace
+
 from veil.datasets.approvals import WaitingProgram
 from veil.datasets.images import DatasetImages
 from veil.datasets.judging import DIGEST_MISSING, IMAGE_REFUSED, DatasetTerms
@@ -62,10 +64,10 @@ class DatasetAdmission:
             return [SiteRefusal(SiteRule.DATASET_UNAVAILABLE, dataset=index)]
         if needs.shared or needs.ports:
             return [SiteRefusal(SiteRule.DATASET_MISUSED, dataset=index)]
-        rules = [(at, self._image_rule(workload, terms, image)) for at, image in enumerate(needs.images)]
+        rules = [(at, self._image_rule(workload, terms, image, needs.workload)) for at, image in enumerate(needs.images)]
         return [SiteRefusal(rule, image=at, dataset=index) for at, rule in rules if rule is not None]
 
-    def _image_rule(self, workload: ObjectId, terms: DatasetTerms, image: str) -> SiteRule | None:
+    def _image_rule(self, workload: ObjectId, terms: DatasetTerms, image: str, hidden_name: str | None) -> SiteRule | None:
         own = self.cluster.is_own(workload)
         try:
             digest = parse_reference(image).digest or self.images.last_loaded(image, own=own)
@@ -84,7 +86,7 @@ class DatasetAdmission:
                 return SiteRule.DATASET_UNAVAILABLE
             if verdict.signer is not None or not verdict.is_final:  # the registry may want the login that the template has
                 return None
-        self._note(workload, terms.dataset.name, program, IMAGE_REFUSED if digest else DIGEST_MISSING)
+        self._note(workload, terms.dataset.name, program, IMAGE_REFUSED if digest else DIGEST_MISSING, hidden_name)
         return SiteRule.IMAGE_NOT_SIGNED if digest and terms.dataset.signers else SiteRule.IMAGE_NOT_APPROVED
 
     def waiting(self, workload: ObjectId, program: DatasetProgram, why: str, *, is_of_image: bool = False) -> WaitingProgram:
@@ -94,8 +96,10 @@ class DatasetAdmission:
             program=program, workload=called, owners=owners, why=why, at_s=self._clock.now_s(), is_of_image=is_of_image
         )
 
-    def _note(self, workload: ObjectId, dataset: str, program: DatasetProgram, why: str) -> None:
+    def _note(self, workload: ObjectId, dataset: str, program: DatasetProgram, why: str, hidden_name: str | None) -> None:
         if (key := (dataset, program.id)) not in self._notes and len(self._notes) < NOTES_AT_ONCE:
             waiting = self.waiting(workload, program, why, is_of_image=True)
+            if hidden_name:
+                waiting = replace(waiting, workload=f"{waiting.workload.partition('/')[0]}/{hidden_name}")
             self._notes[key] = asyncio.create_task(asyncio.to_thread(self.site.note_waiting, dataset, waiting))
             self._notes[key].add_done_callback(lambda task: self._notes.pop(key))

@@ -13,7 +13,7 @@ from veil.chain.events.logs import decode as decode_log
 from veil.chain.events.logs import in_chain, parse
 from veil.chain.ports import ChainEvent, EpochPublished, ObjectApplied, PlacementsAppended
 from veil.client.api import ApiClient
-from veil.client.kinds import INSTANCES
+from veil.client.kinds import INSTANCES, WORKLOADS
 from veil.client.kubeconfig import KubeConfig
 from veil.dev.layout import ClusterRecord, Layout
 from veil.errors import NotFound
@@ -21,7 +21,7 @@ from veil.fhe.encryptor import PublicKeyEncryptor
 from veil.fhe.pads.difference import DIFFERENCE_BYTES
 from veil.mesh.blobs import BlobStore
 from veil.output.terminal import BoxedTable, StyledText, TerminalWriter
-from veil.types import NOTHING, Digest
+from veil.types import NOTHING, Digest, public_name
 from veil.wire.codec import decode
 from veil.wire.dealers import decode_epoch
 from veil.wire.nodes import KeyEpoch
@@ -37,10 +37,11 @@ async def report(layout: Layout, namespace: str, name: str) -> None:
     home = Path((of_namespace or record.nodes)[0].directory)
     async with ApiClient(KubeConfig(server=f"unix://{home / 'api.sock'}")) as api:
         instances = [one for one in (await api.list(INSTANCES, namespace))["items"] if one["spec"]["workload"] == name]
+        workload = await api.find(WORKLOADS, name, namespace)
     events = await _events(record)
     blobs = BlobStore(home / "blobs")
     epoch = _epoch(layout, events, blobs)
-    envelope, demand = _anchored(namespace, name, events, epoch)
+    envelope, demand = _anchored(namespace, public_name(workload) if workload else name, events, epoch)
     winners = [node for one in instances if (node := one.get("status", {}).get("node"))]
     public = bool(decode(envelope, Envelope).body)
     terminal = TerminalWriter(sys.stdout)

@@ -15,7 +15,7 @@ from veil.kube_rules.field_paths import ITEM, Path, fields_of, remove_field
 from veil.manifest.values.container_resources import RESERVED_ONLY, is_reserved_only
 from veil.manifest.withheld import WITHHELD
 from veil.rollout.names import SUPPLIED, TEMPLATE_GENERATION
-from veil.types import Obj
+from veil.types import ALIAS, Obj
 
 SYNC = "veil-gitops"
 """This is the field manager of every sync."""
@@ -29,7 +29,7 @@ KEPT_NOTES = ("veil.dev/restartedAt", "kubectl.kubernetes.io/restartedAt", SUPPL
 _FIELDS = "fields="
 _DIGEST_CHARS = 6
 
-_NODES = (WITHHELD, RESERVED_ONLY, TEMPLATE_GENERATION, FROM_GIT)
+_NODES = (WITHHELD, RESERVED_ONLY, TEMPLATE_GENERATION, FROM_GIT, ALIAS)
 """Nodes set these, whatever an exported manifest says."""
 
 

@@ -7,15 +7,18 @@ from veil.manifest.datasets import datasets_of
 from veil.manifest.ending import WorkOutcome
 from veil.manifest.kubernetes import cronjobs
 from veil.manifest.kubernetes.once import is_once
+from veil.manifest.kubernetes.task_pools import is_pool
 from veil.manifest.kubernetes.wishes import without_wishes
 from veil.manifest.placement import rules_in, rules_of
 from veil.manifest.runtime_class import class_of
-from veil.manifest.schemas import HOMES_KINDS
+from veil.manifest.schemas import DEFAULT_STRATEGY, HOMES_KINDS
 from veil.manifest.steering import steering_of
 from veil.types import Obj, metadata_of
 from veil.wire.datasets import DATASETS_PER_TEMPLATE_MAX, TAG_BYTES
 from veil.wire.forms import write_envelope
+from veil.wire.names import ALIAS_CHARS
 from veil.wire.objects import NAME_MAX_CHARS, Annex, Envelope
+from veil.wire.placement.next_run import LABEL_NEXT_RUN
 from veil.wire.steering import DELETION_GRACE_MAX_S, PLACE_CHARS, Steering
 
 WIDEST_RECORD = WorkOutcome(2**32, 1000, "BackoffLimitExceeded", 2**33)
@@ -48,6 +51,26 @@ def require_room_for_rules(obj: Obj) -> None:
     try:
         if workload and rules_in(workload["spec"]):
             write_envelope(_widest(workload), Annex(object_id=bytes(32)), extensible=True)
+    except LimitExceeded as error:
+        raise ManifestInvalid([FieldError("", error.message)], hint=error.hint) from error
+
+
+def require_room_for_alias(obj: Obj) -> None:
+    """Raises ManifestInvalid unless a Workload, or the runs of a CronJob, fit with an alias and the digest of the sealed name."""
+    if (workload := _workload_in(obj)) is None:
+        return
+    widest = _widest(workload)
+    has_body = not widest.template or workload["spec"].get("strategy", DEFAULT_STRATEGY) != DEFAULT_STRATEGY
+    has_labels = obj["kind"] == "CronJob" or is_pool(obj)
+    hidden = replace(
+        widest,
+        name="x" * ALIAS_CHARS,
+        body=widest.body if has_body else b"",
+        labels={LABEL_NEXT_RUN: WIDEST_RUN_NAME} if has_labels else {},
+        steering=replace(widest.steering, sealed_name=bytes(32)),
+    )
+    try:
+        write_envelope(hidden, Annex(object_id=bytes(32)), extensible=True)
     except LimitExceeded as error:
         raise ManifestInvalid([FieldError("", error.message)], hint=error.hint) from error
 

@@ -18,7 +18,7 @@ from veil.manifest.runtime_class import class_of
 from veil.manifest.values.container_resources import RESERVED_ONLY
 from veil.manifest.values.located import Path
 from veil.manifest.withheld import WITHHELD
-from veil.types import Obj, metadata_of
+from veil.types import ALIAS, Obj, metadata_of
 
 PREFIX = "veil.dev/"
 
@@ -28,7 +28,7 @@ _STORED = f"{PREFIX}template-generation"
 """The API puts this annotation on each write of a Workload that exists, and takes it off a new one."""
 
 WRITTEN_BY_VEIL = {
-    *(_STORED, WITHHELD, RESERVED_ONLY, autoscaling.REST),
+    *(_STORED, WITHHELD, RESERVED_ONLY, ALIAS, autoscaling.REST),
     *(f"{PREFIX}{kind}" for kind in ("deployment", "statefulset", "daemonset", "job", "pod")),
     *(f"{PREFIX}{name}" for name in ("restartedAt", "annotations-from-git", "supplied", "stopped", "runs-on", "shown-notes")),
     *(f"{PREFIX}{name}" for name in ("begun-anew", "ending-since", "runs-since", "pod-deleted")),

@@ -11,9 +11,10 @@ from pathlib import Path
 from veil.concurrency.loops import Backoff, cleanup_timeout
 from veil.errors import ConfigInvalid
 from veil.manifest.kubernetes.task_pools import is_task
-from veil.node.instances.replicas import Coordinates, object_of
+from veil.node.instances.replicas import Coordinates
 from veil.processes import subprocesses
 from veil.processes.child import OUTSIDE, environment
+from veil.store.names import object_of
 from veil.types import Address, Obj
 
 log = logging.getLogger(__name__)

@@ -260,4 +260,4 @@ class Draining:
 
 def _name(binding: Binding) -> str:
     """Returns ``namespace/name`` of the binding's Instance."""
-    return f"{binding.namespace}/{instance_name(binding.workload, binding.generation, binding.replica)}"
+    return f"{binding.namespace}/{instance_name(binding.name, binding.generation, binding.replica)}"

@@ -74,6 +74,7 @@ class Duties:
         protocols, upkeep, hosting = parts.protocols, parts.upkeep, parts.work.hosting
         table = [
             Periodic(Duty.OBJECTS, parts.state.reader.sync, POLL_S),
+            Periodic("name keys", parts.state.name_keys.sync, POLL_S, woken_by_registry=True),
             Periodic(Duty.APPENDS, parts.state.reader.sync_placements, RESYNC_S, rest_s=APPENDS_REST_S),
             Periodic(Duty.MEMBERSHIP, upkeep.membership.sync, POLL_S),
             once_caught_up(Duty.ACTING, parts.state.acting.sync, POLL_S),
@@ -237,6 +238,8 @@ class Duties:
         await self._parts.upkeep.replication.sync()
         await self._parts.upkeep.resealing.sync()
         await self._parts.upkeep.notes.sync()
+        await self._parts.upkeep.writer.name_keys.sync()
+        await self._parts.state.name_keys.sweep()
 
     async def _check_shown(self) -> None:
         self._parts.state.reports.check_permissions()

@@ -240,6 +240,7 @@ def _to_served_instance(attached: Attached) -> ServedInstance:
         address=str(attached.address),
         namespace=attached.namespace,
         names=attached.names,
+        alias=attached.alias,
         own=attached.own,
         instance=attached.instance,
         ports=attached.listens,

@@ -116,7 +116,11 @@ class NodeView:
         """Returns the names of the workload's namespace and of the workload; empty while the registry does not have it."""
         row = self._projection.object(KINDS["Workload"], workload)
         envelope = envelope_of(row) if row is not None else None
-        return (envelope.namespace, envelope.name) if envelope is not None else ("", "")
+        return (envelope.namespace, self._projection.names.name_of(envelope)) if envelope is not None else ("", "")
+
+    def workload_id(self, namespace: str, name: str) -> ObjectId:
+        """Returns the id of the workload that this node's users call so."""
+        return self._projection.names.id_of("Workload", namespace, name)
 
     def life(self, object_id: ObjectId) -> bytes:
         return self._projection.life(object_id).name

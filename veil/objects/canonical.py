@@ -67,7 +67,7 @@ def make_envelope(
     return Envelope(
         kind=parts.kind,
         namespace=parts.namespace,
-        name=parts.name,
+        name=parts.alias or parts.name,
         uid=uid,
         labels=parts.labels,
         replicas=parts.replicas,

@@ -11,11 +11,13 @@ from veil.identity import Identity
 from veil.mesh.holders import get_from
 from veil.mesh.ports import Mesh
 from veil.objects.metadata.notes import ObjectNotes
+from veil.objects.names.sealed_name import open_name
 from veil.store.projection import Projection
 from veil.store.rows import DeletedRow
 from veil.types import Digest, ObjectId, PeerId, Secret, namespace_of
+from veil.wire.aliases import NameKey
 from veil.wire.codec import decode
-from veil.wire.objects import BODY_MAX_BYTES, Annex, Body, Envelope, Resources, SealedPart, read_envelope
+from veil.wire.objects import BODY_MAX_BYTES, Annex, Body, Envelope, Resources, SealedName, SealedPart, read_envelope
 from veil.wire.sealed import home_key, open_part, part_of
 
 FETCH_TIMEOUT_S = 5.0
@@ -42,6 +44,7 @@ class Contents:
         self._identity = identity
         self._projection = projection
         self._bodies = BoundedDict[Digest, Body](CACHE_MAX)
+        self._names = BoundedDict[tuple[ObjectId, str, Digest, bytes], SealedName](CACHE_MAX)
         self._parts = BoundedDict[_PartId, bytes](CACHE_MAX)
         self._keys = BoundedDict[_PartId, Secret | None](CACHE_MAX)
         self._lent: dict[Digest, tuple[bytes, Secret]] = {}
@@ -60,6 +63,13 @@ class Contents:
     async def annex(self, envelope: Envelope) -> Annex | None:
         """Returns the envelope's annex; None if it names none. Raises MeshUnavailable, Untrusted."""
         return await fetch_annex(self._mesh, envelope, self._homes(envelope))
+
+    async def name(self, envelope: Envelope, key: NameKey) -> SealedName:
+        """Returns the name and labels that the envelope leaves out. Raises MeshUnavailable, Untrusted."""
+        digest = Digest(envelope.steering.sealed_name)
+        if (known := (envelope.object_id, envelope.kind, digest, key.fingerprint)) not in self._names:
+            self._names[known] = open_name(await self.sealed_part(envelope, digest), envelope, key)
+        return self._names[known]
 
     async def resources(self, envelope: Envelope) -> Resources | None:
         """Returns the exact resources, where this node may read them; None elsewhere. Raises MeshUnavailable, Untrusted."""
@@ -91,7 +101,7 @@ class Contents:
         digest = Digest(envelope.steering.notes)
         if not digest or (key := await self.key(envelope, digest)) is None:
             return None
-        body = decode(open_part(await self._fetch_sealed(envelope, digest), key), Body, max_bytes=BODY_MAX_BYTES)
+        body = decode(open_part(await self.sealed_part(envelope, digest), key), Body, max_bytes=BODY_MAX_BYTES)
         try:
             return msgspec.convert(body.spec, ObjectNotes)
         except msgspec.ValidationError as error:
@@ -105,7 +115,7 @@ class Contents:
         envelope, life = read_envelope(deleted.envelope), self._projection.life(deleted.object_id)
         if not deleted.namespace_owner or life.before is None:
             return await self.template(envelope)
-        part = await self._fetch_sealed(envelope, Digest(envelope.template))
+        part = await self.sealed_part(envelope, Digest(envelope.template))
         try:
             return decode(open_part(part, home_key(part, self._identity, life.before)), Body, max_bytes=BODY_MAX_BYTES)
         except (Forbidden, Untrusted):
@@ -117,7 +127,7 @@ class Contents:
         if part_id not in self._keys:
             if not self.may_be_home(envelope) and not await self._mesh.has(digest):
                 return None
-            part = await self._fetch_sealed(envelope, digest)
+            part = await self.sealed_part(envelope, digest)
             try:
                 self._keys[part_id] = home_key(part, self._identity, part_id.life)
             except Forbidden:
@@ -127,18 +137,16 @@ class Contents:
     async def adopt(self, envelope: Envelope, digest: Digest, key: Secret) -> None:
         """Checks and keeps the ``key`` that another home node gave. Raises MeshUnavailable, and Untrusted for a wrong key."""
         life = self._part_id(envelope, digest).life
-        open_part(await self._fetch_sealed(envelope, digest), key)
+        open_part(await self.sealed_part(envelope, digest), key)
         self.lend({digest: key}, life=life, instead_of=())
 
     async def template_by(self, envelope: Envelope, key: Secret) -> Body:
         """Opens a sealed spec with ``key``, and caches neither. Raises MeshUnavailable, and Untrusted for a wrong key."""
-        return decode(
-            open_part(await self._fetch_sealed(envelope, Digest(envelope.template)), key), Body, max_bytes=BODY_MAX_BYTES
-        )
+        return decode(open_part(await self.sealed_part(envelope, Digest(envelope.template)), key), Body, max_bytes=BODY_MAX_BYTES)
 
     async def readers(self, envelope: Envelope, digest: Digest) -> frozenset[PeerId]:
         """Returns the home nodes to which a part is sealed. Raises MeshUnavailable, Untrusted."""
-        return frozenset(PeerId(home) for home, _ in (await self._fetch_sealed(envelope, digest)).homes)
+        return frozenset(PeerId(home) for home, _ in (await self.sealed_part(envelope, digest)).homes)
 
     def lend(self, keys: Mapping[Digest, Secret], *, life: bytes, instead_of: Iterable[Digest]) -> None:
         """Adds the ``keys`` that home nodes gave in this ``life`` of a namespace, and drops those of ``instead_of``."""
@@ -178,10 +186,11 @@ class Contents:
             key = self._lent_key(part_id) or await self.key(envelope, digest)
             if key is None:
                 return None
-            self._parts[part_id] = open_part(await self._fetch_sealed(envelope, digest), key)
+            self._parts[part_id] = open_part(await self.sealed_part(envelope, digest), key)
         return self._parts[part_id]
 
-    async def _fetch_sealed(self, envelope: Envelope, digest: Digest) -> SealedPart:
+    async def sealed_part(self, envelope: Envelope, digest: Digest) -> SealedPart:
+        """Returns one of the object's parts, unopened. Raises MeshUnavailable, Untrusted."""
         return part_of(await _fetch(self._mesh, digest, self._homes(envelope)), envelope.object_id)
 
 

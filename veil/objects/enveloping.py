@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from veil.errors import FieldError, ManifestInvalid, MeshUnavailable
-from veil.manifest.envelope_room import require_released_room, require_room_for_rules, rules_gained
+from veil.manifest.envelope_room import require_released_room, require_room_for_alias, require_room_for_rules, rules_gained
 from veil.manifest.kubernetes.once import is_once
 from veil.manifest.values import organisations
 from veil.manifest.withheld import withheld_from
@@ -18,7 +18,7 @@ from veil.wire import compatibility
 from veil.wire.claims import sealed_size
 from veil.wire.codec import encode, sha256
 from veil.wire.forms import WrittenEnvelope, write_envelope
-from veil.wire.objects import ENVELOPE_MAX_BYTES, Annex, Envelope
+from veil.wire.objects import ENVELOPE_MAX_BYTES, Annex, Envelope, namespace_id
 from veil.wire.policy import least_version_in, reads_extensible
 from veil.wire.steering import SHORT_PLACE_CHARS, is_at, place_of
 
@@ -59,7 +59,10 @@ class Enveloping:
             self._require(compatibility.PLACEMENT_RULES, " and ".join(gained))
         if "uplink" in (wanted.spec.get("template") or ()):
             self._require(compatibility.UPLINKS, "uplink")
-        require_room_for_rules(obj)
+        if self._projection.names.fingerprint(namespace_id(parts.namespace)):
+            require_room_for_alias(obj)
+        else:
+            require_room_for_rules(obj)
         if not self.extensible and parts.steering.origin is None:
             require_released_room(obj)
 

@@ -4,19 +4,19 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from veil.errors import VeilError
-from veil.types import namespace_of
+from veil.types import ObjectId, namespace_of
 from veil.wire.objects import object_id
 
 
 @contextmanager
-def names_in_errors(namespace: str, name: str = "") -> Iterator[None]:
-    """Replaces the ids of an object and its namespace by their names, in errors that the block raises."""
+def names_in_errors(namespace: str, name: str = "", of: ObjectId | None = None) -> Iterator[None]:
+    """Replaces the ids of an object and its namespace by their names, in the block's errors. ``of``: the id of a hidden name."""
     try:
         yield
     except VeilError as error:
         namespace_object_id = object_id(namespace or name, "")
         names = {
-            object_id(namespace, name): f"{namespace}/{name}",
+            of or object_id(namespace, name): f"{namespace}/{name}",
             namespace_object_id: namespace or name,
             namespace_of(namespace_object_id): namespace or name,
         }

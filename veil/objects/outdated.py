@@ -1,4 +1,4 @@
-"""Deletes the contents that only former versions of objects name: annexes, notes, and parts sealed to home nodes.
+"""Deletes the contents that only former versions of objects name: annexes, notes, names, and parts sealed to home nodes.
 
 Each member drops its own copies after KEPT_S. The delay covers nodes that lag behind the chain, and reorganisations.
 """
@@ -57,7 +57,9 @@ class OutdatedContents:
         for envelope in filter(None, envelopes):
             sealed = (envelope.resources, envelope.template) if envelope.kind in HOMES_KINDS else ()
             references |= {
-                Digest(digest): envelope.object_id for digest in (*sealed, envelope.annex, envelope.steering.notes) if digest
+                Digest(digest): envelope.object_id
+                for digest in (*sealed, envelope.annex, *envelope.steering.sealed_parts)
+                if digest
             }
         for digest in references:
             self._reference_counts[digest] += 1

@@ -30,22 +30,26 @@ from veil.objects.assemble import assemble, with_metadata
 from veil.objects.claims.views import with_deletion_state
 from veil.objects.contents import Contents
 from veil.objects.metadata.notes import ObjectNotes
+from veil.objects.names.renaming import vacate
+from veil.objects.names.sealed_name import is_called, with_name
 from veil.objects.nodes import node_object
 from veil.objects.placements import placements
 from veil.store.ahead import Key
 from veil.store.deleted_claims import held_claim
 from veil.store.envelopes import envelope_of
+from veil.store.names import find_stored, object_of
 from veil.store.objects import ObjectStore, WatchEvent
 from veil.store.projection import Projection
 from veil.store.rows import LogRow, NodeRow, ObjectRow
 from veil.store.tables import DELETED, LIVES, NAMESPACES, NODES
 from veil.store.writer import NODE
-from veil.types import SHARDS, Clock, Digest, Obj, SystemClock, metadata_of, namespace_of, rfc3339
+from veil.types import SHARDS, Clock, Digest, Obj, SystemClock, metadata_of, namespace_of, public_name, rfc3339
+from veil.wire.aliases import NameKey, is_alias
 from veil.wire.codec import Message, decode
 from veil.wire.dealers import check_dealers, decode_epoch
 from veil.wire.images import EVERY_IMAGE, ImageList
 from veil.wire.nodes import KeyEpoch
-from veil.wire.objects import KINDS, Body, Envelope, Resources, object_id
+from veil.wire.objects import KINDS, Body, Envelope, Resources, SealedName, object_id
 from veil.wire.placement.rounds import LeafBatch
 
 log = logging.getLogger(__name__)
@@ -78,6 +82,8 @@ class _Parts(NamedTuple):
     record: Body | None
     notes: ObjectNotes | None
     complete: bool
+    name: SealedName | None
+    lacks_labels: bool
 
 
 class ChainReader:
@@ -113,7 +119,7 @@ class ChainReader:
         self._agreed_sources: tuple[object, ...] = ()
         """The rows from which the shown key epochs and policy were made; empty while one of their contents is missing."""
         self._revision = self._context_revision = -1
-        self._lent_as_of = (0, 0)
+        self._lent_as_of = (0, 0, 0)
         self._look_again_s = 0.0
         self.incomplete = 0
         """How many objects lack a part that could not be fetched yet."""
@@ -162,17 +168,19 @@ class ChainReader:
             self._lives_as_of = -1
         if not _is_local(event.object) and (event.type != "MODIFIED" or _is_local(event.before or {})):
             name = (metadata.get("namespace", ""), metadata["name"])
-            key = (KINDS[kind], object_id(name[1], "") if kind == "Namespace" else object_id(*name))
+            key = (KINDS[kind], object_of(event.object))
             self._due[key] = None
             if event.type != "DELETED":
                 self._stored[key] = name
+                if public_name(event.object) != name[1]:
+                    self._projection.names.learn(key[1], name[1])
             else:
                 self._stored.pop(key, None)
 
     def _add_dependents(self, *, is_periodic: bool) -> None:
         """Makes those objects due whose :meth:`_version` can have changed while their rows have not."""
         revision, lendings = self._projection.revision_of(NAMESPACES, NODES, DELETED), self._contents.lendings
-        lent_as_of = (lendings, self._projection.revision_of(LIVES) if lendings else 0)
+        lent_as_of = (lendings, self._projection.revision_of(LIVES) if lendings else 0, self._projection.names.revision)
         kinds = ("Namespace", CLAIM) if is_periodic or revision != self._context_revision else ()
         for kind in ANCHORED_KINDS if lent_as_of != self._lent_as_of else kinds:
             self._due |= {(row.kind, row.object_id): None for row in self._projection.objects(KINDS[kind])}
@@ -248,21 +256,27 @@ class ChainReader:
         self.incomplete = 0
         for first in range(0, len(todo), FETCHES_AT_ONCE):
             chunk = todo[first : first + FETCHES_AT_ONCE]
+            keys_as_of = self._projection.names.revision
             fetched = await asyncio.gather(*(self._fetch(row, envelope) for row, envelope in chunk))
+            if keys_as_of != self._projection.names.revision:
+                return  # all stay due, and the change of keys wakes the reader again
             with self._store.batch():
                 for parts in fetched:
                     self._put(parts)
 
     def _is_done(self, row: ObjectRow, envelope: Envelope) -> bool:
-        live = self._store.find(envelope.kind, *_store_key(envelope))
+        live = find_stored(self._store, envelope)
         return live is not None and self._done.get((row.kind, row.object_id)) == (self._version(row, envelope), True)
 
     def _version(self, row: ObjectRow, envelope: Envelope) -> Version:
         """Returns a value that changes exactly when the shown object has to be made again."""
         lent, missing_annex = self._contents.lent_count(envelope), self._projection.with_annex(envelope).annex
-        is_held = envelope.kind == CLAIM and held_claim(self._projection, *_store_key(envelope)) is not None
-        may_open = self._contents.may_be_home(envelope)
-        return (row.generation, row.template_generation, row.envelope, lent, may_open, missing_annex, is_held, *self._homes(row))
+        is_held = envelope.kind == CLAIM and held_claim(self._projection, envelope.namespace, envelope.name) is not None
+        keys = lent, self._contents.may_be_home(envelope), self._name_key(envelope) is not None
+        return (row.generation, row.template_generation, row.envelope, *keys, missing_annex, is_held, *self._homes(row))
+
+    def _name_key(self, envelope: Envelope) -> NameKey | None:
+        return self._projection.names.key(namespace_of(envelope.object_id)) if envelope.steering.sealed_name else None
 
     def _homes(self, row: ObjectRow) -> list[str]:
         """Returns a Namespace's home nodes as the registry has them, which may differ from its spec."""
@@ -271,22 +285,42 @@ class ChainReader:
         return [peer_id_text(peer) for peer in self._projection.namespace(namespace_of(row.object_id)).homes]
 
     async def _fetch(self, row: ObjectRow, envelope: Envelope) -> _Parts:
-        body, resources, template, record, notes, complete = None, None, None, None, None, True
+        """Fetches an object's parts. Without its name the sealed ones stay closed, so that no loop of a home node acts on it."""
+        body, resources, template, record, notes = None, None, None, None, None
+        name, has_labels = await self._fetch_name(envelope)
+        complete = has_labels
         try:
             if (annex := await self._contents.annex(envelope)) is not None:
                 self._projection.annexes[envelope.annex] = annex
                 envelope = envelope.with_annex(annex)
             body = await self._contents.body(envelope)
-            resources = await self._contents.resources(envelope)
-            template = await self._contents.template(envelope)
-            record = await self._contents.record(envelope)
-            notes = await self._contents.notes(envelope)
+            if name is not None or not envelope.steering.sealed_name or envelope.kind == "Namespace":
+                resources = await self._contents.resources(envelope)
+                template = await self._contents.template(envelope)
+                record = await self._contents.record(envelope)
+                notes = await self._contents.notes(envelope)
         except Unavailable as error:
             log.info("%s %s is shown in part: %s", envelope.kind, envelope.name, error.message)
             complete = False
         except Untrusted as error:
             log.warning("%s %s is shown in part: %s: %s", envelope.kind, envelope.name, error.reason, error.message)
-        return _Parts(row, envelope, body, resources, template, record, notes, complete)
+        return _Parts(row, envelope, body, resources, template, record, notes, complete, name, not has_labels)
+
+    async def _fetch_name(self, envelope: Envelope) -> tuple[SealedName | None, bool]:
+        """Returns the hidden name and labels if this node can read them, and False if a later attempt may bring more.
+
+        While their content is missing, the object keeps the name that it had here, or by which a user has asked for it.
+        """
+        if (key := self._name_key(envelope)) is None:
+            return None, True
+        try:
+            return await self._contents.name(envelope, key), True
+        except Untrusted as error:
+            log.warning("%s %s is shown without its name: %s", envelope.kind, envelope.name, error.message)
+            return None, True
+        except Unavailable:
+            name = self._projection.names.name_of(envelope)
+            return SealedName(name=name) if not is_alias(name) and is_called(envelope, name, key) else None, False
 
     def _put(self, parts: _Parts) -> None:
         """Stores the object, unless its row has changed meanwhile: then it stays due.
@@ -296,7 +330,8 @@ class ChainReader:
         row, envelope = parts.row, parts.envelope
         if self._projection.object(row.kind, row.object_id) != row:
             return
-        live = self._store.find(envelope.kind, *_store_key(envelope))
+        stored, name = find_stored(self._store, envelope), parts.name.name if parts.name else envelope.name
+        live = stored if stored is not None and stored["metadata"]["name"] == name else None
         template = parts.template
         if not parts.complete and parts.record is None and "units" in ((live or {}).get("status") or {}):
             template = None  # a sync by the GitSource's old record would run hooks again
@@ -306,7 +341,7 @@ class ChainReader:
         except (KeyError, TypeError, ValueError, AttributeError, InvalidInput) as error:
             log.warning("%s %s is shown in part: its body is not a spec: %r", envelope.kind, envelope.name, error)
             obj = assemble(row, envelope, None, None, live, None)
-        obj = with_metadata(obj, row, envelope, parts.notes)
+        obj = with_name(with_metadata(obj, row, envelope, parts.notes), parts.name, lacks_labels=parts.lacks_labels)
         self._set_creation_time(obj, live, row.kind, row.object_id)
         if envelope.kind == "Namespace" and (homes := self._homes(row)):
             obj["spec"]["homePeers"] = homes
@@ -314,11 +349,13 @@ class ChainReader:
             obj = terminating(obj, rfc3339(self._clock.now_s())) if row.deleting else with_finalizer(obj)
         if envelope.kind == CLAIM:
             obj = with_deletion_state(obj, self._projection, deleting=row.deleting, now=rfc3339(self._clock.now_s()))
+        if stored is not None and live is None:
+            vacate(self._store, stored, obj)
         obj = self._store.put(obj)
         if envelope.kind == "Workload" and "template" in obj["spec"]:
             revisions.keep(self._store, obj)
         elif envelope.kind == "Workload" and parts.complete:  # this node may no longer read it, nor its earlier templates
-            revisions.forget(self._store, *_store_key(envelope))
+            revisions.forget(self._store, envelope.namespace, name)
         self._done[row.kind, row.object_id] = (self._version(row, envelope), parts.complete)
         if parts.complete:
             self._due.pop((row.kind, row.object_id), None)
@@ -444,10 +481,6 @@ class ChainReader:
 def _is_local(obj: Obj) -> bool:
     """True for an object that the chain does not have, although it has others of that kind."""
     return is_task(obj) or is_unshared(obj)
-
-
-def _store_key(envelope: Envelope) -> tuple[str, str]:
-    return ("" if envelope.kind == "Namespace" else envelope.namespace, envelope.name)
 
 
 def _append_key(row: LogRow) -> Append:

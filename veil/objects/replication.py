@@ -14,6 +14,7 @@ from veil.mesh.ports import Mesh
 from veil.objects.copies import Copies
 from veil.objects.outdated import OutdatedContents
 from veil.store.envelopes import demand_in, envelope_of
+from veil.store.names import find_stored
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
@@ -70,7 +71,7 @@ class Replication:
     def _digests(self, row: ObjectRow, envelope: Envelope, epochs: Iterable[Epoch]) -> set[Digest]:
         digests = [
             envelope.annex,
-            envelope.steering.notes,
+            *envelope.steering.sealed_parts,
             *((envelope.body, envelope.resources, envelope.template) if envelope.kind != "Namespace" else ()),
         ]
         for epoch in epochs:
@@ -81,7 +82,7 @@ class Replication:
 
     def _set_condition(self, envelope: Envelope, complete: bool) -> None:
         """Sets the condition UnderReplicated. A workload has none until copies are missing for the first time."""
-        live = self._store.find("Workload", envelope.namespace, envelope.name)
+        live = find_stored(self._store, envelope)
         if live is None:
             return
         if (find_condition(live, CONDITION).get("status", "False") == "False") == complete:

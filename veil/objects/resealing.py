@@ -15,6 +15,7 @@ from veil.objects.contents import Contents
 from veil.rollout.finished import outcome_of
 from veil.rollout.names import SUPPLIED
 from veil.store.envelopes import envelope_of
+from veil.store.names import find_stored
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
@@ -73,7 +74,7 @@ class Resealing:
         envelope = envelope_of(row)
         if envelope is None or not envelope.template or self._acting.of(namespace_of(row.object_id)) != self._mesh.peer_id:
             return
-        live = self._store.find("Workload", envelope.namespace, envelope.name)
+        live = find_stored(self._store, envelope)
         template = live["spec"].get("template") if live is not None else None
         if live is None or not template or not any(references(template)) or outcome_of(live):
             return
@@ -102,7 +103,7 @@ class Resealing:
         if readers.issuperset(homes):
             self._readable[row.object_id] = (digest, homes)
             return
-        live = self._store.find(envelope.kind, envelope.namespace, envelope.name)
+        live = find_stored(self._store, envelope)
         feature = _LATER_KINDS.get(envelope.kind)
         acting = self._acting.among((home for home in homes if home in readers), feature)
         if acting == self._mesh.peer_id and live is not None and not withheld_from(live):

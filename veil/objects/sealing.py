@@ -16,6 +16,7 @@ from veil.fhe.ports import Encryptor
 from veil.fhe.sharing import split_secret
 from veil.identity import seal
 from veil.manifest.references import Objects
+from veil.objects.names.containers import by_position
 from veil.objects.padded import DemandPads, make_padded
 from veil.objects.split import ObjectParts
 from veil.types import Digest, Epoch, ObjectId, PeerId, Secret
@@ -84,12 +85,11 @@ async def seal_parts(
 
     Raises LimitExceeded for what is too large or a demand that cannot be encoded, FheUnavailable.
     """
-    assert parts.resources is not None
-    key, figures = new_content_key(), write_resources(parts.resources, extensible=extensible)
+    key, figures = new_content_key(), write_resources(_for_candidates(parts), extensible=extensible)
     resources = encode(seal_piece(figures, "resources", parts.object_id, keys, homes, key))
     template = None
     if parts.template is not None:
-        extras = {"objects": objects, "images": parts.images}
+        extras = {"objects": objects, "images": parts.images, "aliases": parts.aliases}
         plaintext = encode(Body(spec={"template": parts.template} | {name: value for name, value in extras.items() if value}))
         if len(plaintext) > SEALED_BODY_MAX_BYTES:
             raise LimitExceeded(
@@ -106,6 +106,19 @@ async def seal_parts(
             raise
         log.info("the demand of %s will be written later: %s", parts.object_id.hex()[:16], error.message)
     return SealedWorkload(epoch=keys.epoch, resources=resources, demand=demand, template=template)
+
+
+def _for_candidates(parts: ObjectParts) -> Resources:
+    """Returns the resources as a node reads them that is offered a replica. It learns no hidden name that it can do without."""
+    assert parts.resources is not None
+    resources = parts.resources
+    if not parts.alias:
+        return resources
+    if parts.datasets:
+        resources = structs.replace(resources, needs=structs.replace(resources.needs, workload=parts.name))
+    if parts.template is None:
+        return structs.replace(resources, aliases=parts.aliases)
+    return by_position(resources, parts.template)
 
 
 def seal_piece(

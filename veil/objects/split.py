@@ -30,6 +30,7 @@ from veil.manifest.values.container_resources import (
     written_in,
 )
 from veil.objects.metadata.notes import ObjectNotes
+from veil.objects.names.containers import by_name
 from veil.types import Obj, ObjectId
 from veil.wire.needs import ContainerResources
 from veil.wire.objects import Body, Envelope, ObjectKind, Resources, object_id
@@ -52,6 +53,10 @@ class ObjectParts:
     """The object's namespace; empty for a Namespace."""
     name: str
     object_id: ObjectId
+    alias: str = ""
+    """What the chain calls it, if its name is hidden. The writer fills it in, with ``aliases`` and its id."""
+    aliases: dict[str, str] = field(default_factory=dict)
+    """What a Workload's hosts are told of hidden names (:mod:`veil.wire.aliases`)."""
     labels: dict[str, str] = field(default_factory=dict)
     steering: Steering = field(default_factory=Steering)
     replicas: int = 0
@@ -180,7 +185,9 @@ def join(envelope: Envelope, body: Body | None, resources: Resources | None, tem
         "strategy": public.get("strategy", dict(DEFAULT_STRATEGY)),
     }
     if known_template is not None:
-        spec["template"] = known_template if resources is None else with_resources(known_template, _resources_to_show(resources))
+        spec["template"] = known_template
+        if resources is not None:
+            spec["template"] = with_resources(known_template, _resources_to_show(by_name(resources, known_template)))
     return with_rules(spec, envelope)
 
 

@@ -44,6 +44,10 @@ from veil.objects.enveloping import Enveloping
 from veil.objects.metadata.notes import ObjectNotes, notes_of, shown_digest
 from veil.objects.metadata.owners import row_of
 from veil.objects.metadata.sharing import NotedEnvelope, Sharing, carry_over_metadata, has_only_annotations, with_steering
+from veil.objects.names.anchoring import KeyAnchoring
+from veil.objects.names.hiding import HIDDEN, NAMES, Hiding, with_alias
+from veil.objects.names.keys import NameKeys
+from veil.objects.names.sealed_name import with_name
 from veil.objects.namespaces import Namespaces
 from veil.objects.naming import names_in_errors
 from veil.objects.outcomes import SILENCE_MAX_S, ReadBack, before_sending, while_sending
@@ -51,15 +55,17 @@ from veil.objects.sealing import EpochKeys, Homes, SealedForHomes, SealedWorkloa
 from veil.objects.split import ObjectParts
 from veil.rollout.finished import RUN_AGAIN, lasting_outcome, runs_again
 from veil.store.envelopes import envelope_of
+from veil.store.names import object_of
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
 from veil.types import Digest, Epoch, Generation, Obj, ObjectId, PeerId, SystemRandom, metadata_of
+from veil.wire.aliases import NameKey
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.compatibility import ReleaseFeature
 from veil.wire.datasets import dataset_digests
 from veil.wire.forms import WrittenEnvelope
-from veil.wire.objects import BODY_MAX_BYTES, KINDS, Annex, Body, DemandEnvelope, Envelope, Resources, object_id, same_template
+from veil.wire.objects import BODY_MAX_BYTES, KINDS, Annex, Body, DemandEnvelope, Envelope, Resources, same_template
 from veil.wire.policy import least_version_in
 
 log = logging.getLogger(__name__)
@@ -77,6 +83,7 @@ class WriterLookups:
     """Holds what the writer asks other parts of the node."""
 
     acting: ActingHome
+    name_keys: NameKeys
     keys: Callable[[], EpochKeys | None]
     """Returns the active epoch's keys; None while there are none."""
     concerned: Callable[[ObjectId], Iterable[PeerId]] = lambda row_id: ()
@@ -115,7 +122,15 @@ class ChainWriter:
         self._announcing = Announcing(mesh, chain, concerned=lookups.concerned)
         self._namespaces = Namespaces(chain, projection)
         self._enveloping = Enveloping(projection, mesh, self._random)
-        self._sharing = Sharing(mesh=mesh, projection=projection, store=store, contents=SealedParts(mesh, identity, projection))
+        contents = SealedParts(mesh, identity, projection)
+        self._sharing = Sharing(mesh=mesh, projection=projection, store=store, contents=contents)
+        self._hiding = Hiding(
+            operator=chain.operator, mesh=mesh, projection=projection, contents=contents, keys=lookups.name_keys
+        )
+        self.name_keys = KeyAnchoring(
+            peer=identity.peer_id, projection=projection, store=store, keys=lookups.name_keys, write=self._write_steering
+        )
+        """The namespaces' name keys, for the node's loop that seals them to new home nodes."""
         self.copies = Copies(mesh, self._random)
         """The copies of contents, for the node's loop that completes them."""
         self._read_back = ReadBack(chain, projection, silence_s=silence_max_s)
@@ -136,6 +151,8 @@ class ChainWriter:
         """Checks that the stored form has room for an object, see :class:`veil.api.ports.ObjectWriter`."""
         self._enveloping.check(wanted, live)
         _lasting_outcome(wanted, live)
+        if wanted.parts.kind == "Namespace":
+            self._hiding.hides(wanted.parts.name, wanted.spec)
 
     def require_blocks(self) -> None:
         """Raises ChainStands during a standstill."""
@@ -153,6 +170,11 @@ class ChainWriter:
             wanted = self._with_defaults(wanted, live)
             self._namespaces.check(wanted.spec)
         subject = f"{wanted.parts.kind} {_full_name(wanted.parts.namespace, wanted.parts.name)}"
+        with before_sending(subject):
+            name_key = await self._name_key(wanted, live)
+        wanted = with_alias(wanted, name_key)
+        if wanted.parts.alias not in ("", wanted.parts.name):
+            self._projection.names.learn(wanted.parts.object_id, wanted.parts.name)
         kind, (row, before) = KINDS[wanted.parts.kind], self._read_current(wanted.parts, live)
         with before_sending(subject):
             if wanted.parts.kind == "Namespace" and self._chain.standstill:  # before copies wait for silent members
@@ -170,6 +192,10 @@ class ChainWriter:
             for_homes = seal_for_homes(parts, readers) if parts.kind in HOMES_KINDS else None
             secret = sealed or for_homes
             envelope = self._make_envelope(parts, before, secret, body)
+            hidden = await self._hiding.hide(
+                envelope, parts.name, name_key, before=before, live=live, homes=self._readers(envelope, spec)
+            )
+            envelope = hidden.envelope
             if outcome and row:
                 envelope = await self._with_outcome(envelope, before, row, outcome)
             envelope = carry_over_metadata(envelope, before)
@@ -177,11 +203,11 @@ class ChainWriter:
             if parts.kind == "PersistentVolumeClaim":
                 noted = noted._replace(envelope=self._enveloping.with_size(noted.envelope, parse_bytes(size_of(spec))))
             noted, (data, annex) = await self._encode_to_fit(noted, before, insists=False)
-            contents = [*filter(None, (body, annex, noted.content)), *(secret.contents if secret else [])]
+            contents = [*filter(None, (body, annex, noted.content)), *hidden.contents, *(secret.contents if secret else [])]
             await self.copies.keep(contents, homes)
         expected = row.generation if row else Generation(0)
         finalizers = finalizer.BIT if parts.kind == "GitSource" and finalizer.is_held(spec) else 0
-        with names_in_errors(parts.namespace, parts.name):
+        with names_in_errors(parts.namespace, parts.name, parts.object_id):
             with while_sending(subject):
                 generation, has_demand = await self._anchor(kind, parts.object_id, expected, data, sealed, finalizers)
             self._announcing.announce_block(parts.object_id)
@@ -203,14 +229,23 @@ class ChainWriter:
             record=parts.record,
             resources=parts.resources,
         )
-        written = with_metadata(written, new_row, envelope, noted.notes)
+        written = with_name(with_metadata(written, new_row, envelope, noted.notes), hidden.name)
         if envelope.steering.ended != parts.steering.ended:
             self._show_with_record(written)
         if parts.kind == "Namespace" and envelope.steering.notes and shown_digest(written["metadata"]) == envelope.steering.notes:
             has_moved = live is not None and not noted.notes and live["spec"].get("homePeers") != spec["homePeers"]
             if has_moved or self._projection.life(parts.object_id).name != readers.life:  # a life is named by its first envelope
-                return await self.annotate(written, notes_of(written))
-        return written
+                written = await self.annotate(written, notes_of(written))
+        return await self.name_keys.seal_to_homes(written) if parts.kind == "Namespace" else written
+
+    async def _name_key(self, wanted: Admitted, live: Obj | None) -> NameKey | None:
+        """Returns the key that hides the object's name and labels; None if they are public, or if the write can do without."""
+        parts = wanted.parts
+        if parts.kind == "Namespace" and live is None:
+            return await self._hiding.first_key(parts.name, wanted.spec)
+        if not self._hiding.needs_key(parts, live):
+            return None
+        return await self.name_keys.require(parts.namespace or parts.name)
 
     async def annotate(self, live: Obj, notes: ObjectNotes, *, insists: bool = False) -> Obj:
         """Anchors new notes alone, see :class:`veil.api.ports.ObjectWriter`. It needs no key epoch, and opens no spec."""
@@ -253,7 +288,7 @@ class ChainWriter:
             if contents := [*filter(None, (annex, noted.content))]:
                 await self.copies.keep(contents, self._homes(parts.namespace or parts.name))
             finalizers = (await self._chain.object_state(row.kind, row.object_id)).finalizers if parts.kind == "GitSource" else 0
-        with names_in_errors(parts.namespace, parts.name), while_sending(subject):
+        with names_in_errors(parts.namespace, parts.name, parts.object_id), while_sending(subject):
             generation = await self._objects.apply_object(row.kind, row.object_id, row.generation, data, finalizers=finalizers)
         self._announcing.announce_block(row.object_id)
         await self._read_back.wait(
@@ -311,7 +346,8 @@ class ChainWriter:
         data, _ = await self._enveloping.write(envelope, before)
         is_same = same_template(row.envelope, data)
         if not is_same or (before is not None and envelope.replicas > before.replicas):
-            remark(f"Job {envelope.name} has finished and does not run again: for another run, {RUN_AGAIN}")
+            name = self._projection.names.name_of(envelope)
+            remark(f"Job {name} has finished and does not run again: for another run, {RUN_AGAIN}")
         record = outcome._replace(generation=row.template_generation if is_same else self._next_generation(row))
         return structs.replace(envelope, steering=structs.replace(envelope.steering, ended=record))
 
@@ -370,7 +406,7 @@ class ChainWriter:
 
         With ``waits`` the object first gets a finalizer, and so stays until :meth:`release`.
         """
-        metadata, kind, row_id = metadata_of(obj), KINDS[obj["kind"]], _object_id(obj)
+        metadata, kind, row_id = metadata_of(obj), KINDS[obj["kind"]], object_of(obj)
         name, namespace = metadata["name"], metadata.get("namespace", "")
         row = self._projection.object(kind, row_id)
         if row is None:
@@ -380,7 +416,7 @@ class ChainWriter:
         self._announcing.announce_write(row_id)
         subject = f"{obj['kind']} {_full_name(namespace, name)}"
         generation = await self._give_finalizer(row, subject, namespace, name) if waits else row.generation
-        with names_in_errors(namespace, name), while_sending(subject, "deleted"):
+        with names_in_errors(namespace, name, row.object_id), while_sending(subject, "deleted"):
             await self._objects.delete_object(kind, row_id, generation)
         if obj["kind"] == "Workload":
             await self.demands.remove(row_id)
@@ -390,7 +426,7 @@ class ChainWriter:
         return remaining is None or not remaining.deleting
 
     async def _give_finalizer(self, row: ObjectRow, subject: str, namespace: str, name: str) -> Generation:
-        with names_in_errors(namespace, name), while_sending(subject, "deleted"):
+        with names_in_errors(namespace, name, row.object_id), while_sending(subject, "deleted"):
             generation = await self._objects.apply_object(
                 row.kind, row.object_id, row.generation, row.envelope, finalizers=finalizer.BIT
             )
@@ -401,7 +437,7 @@ class ChainWriter:
 
     async def release(self, obj: Obj) -> None:
         """Removes the finalizer of an object that is being deleted, see :class:`veil.api.ports.ObjectWriter`."""
-        kind, row_id = KINDS[obj["kind"]], _object_id(obj)
+        kind, row_id = KINDS[obj["kind"]], object_of(obj)
         row = self._projection.object(kind, row_id)
         if row is None or not row.deleting:
             return
@@ -559,11 +595,13 @@ class ChainWriter:
         """Fills in a Namespace's defaults.
 
         Without home nodes it gets this node. Automatic home nodes stay until the owner names others. Unlisted ports are open in a
-        new Namespace, and an existing one keeps its setting.
+        new Namespace, and an existing one keeps its setting. So it is with hidden names.
         """
         defaults: Obj = {"homePeers": [peer_id_text(self._identity.peer_id)]}
         before = {UNLISTED: OPEN} if live is None else live.get("spec") or {}
         defaults |= {name: value for name, value in before.items() if name == UNLISTED}
+        if self._hiding.hides(wanted.parts.name, wanted.spec):
+            defaults[NAMES] = HIDDEN
         body, labels = wanted.parts.body, wanted.parts.labels
         if live is not None and automatic.LABEL in (live["metadata"].get("labels") or {}):
             defaults["homePeers"] = [*map(peer_id_text, self._homes(wanted.parts.name))]
@@ -584,14 +622,7 @@ def _lasting_outcome(wanted: Admitted, live: Obj | None) -> WorkOutcome | None:
 def _parts_of(obj: Obj) -> ObjectParts:
     """Returns only the parts that name a stored object."""
     metadata = metadata_of(obj)
-    return ObjectParts(
-        kind=obj["kind"], namespace=metadata.get("namespace", ""), name=metadata["name"], object_id=_object_id(obj)
-    )
-
-
-def _object_id(obj: Obj) -> ObjectId:
-    name, namespace = obj["metadata"]["name"], obj["metadata"].get("namespace", "")
-    return object_id(name, "") if obj["kind"] == "Namespace" else object_id(namespace, name)
+    return ObjectParts(kind=obj["kind"], namespace=metadata.get("namespace", ""), name=metadata["name"], object_id=object_of(obj))
 
 
 def _encode_body(body: Body | None) -> bytes:

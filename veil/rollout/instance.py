@@ -13,7 +13,7 @@ from veil.rollout.names import RUNS_ON, TEMPLATE_GENERATION, instance_labels, in
 from veil.rollout.pod_identity import ONCE, SINGLE_POD
 from veil.rollout.state import TERMINATING, Desired, Observed
 from veil.rollout.strategy import Strategy, StrategyType, strategy_of
-from veil.types import Obj, metadata_of
+from veil.types import Obj, metadata_of, public_name
 
 PORT_TAKEN = "PortTaken"
 """An Instance has this reason when another one on its node publishes its port."""
@@ -133,6 +133,7 @@ def new_instance(workload: Obj, generation: int, replica: int) -> Obj:
     metadata = metadata_of(workload)
     name = metadata["name"]
     owner = {"apiVersion": API_VERSION, "kind": "Workload", "name": name, "uid": metadata.get("uid", ""), "controller": True}
+    alias = {"alias": public_name(workload)} if public_name(workload) != name else {}
     marks = {SINGLE_POD: owner["uid"]} | ({ONCE: "true"} if is_once(workload) else {})
     return {
         "apiVersion": API_VERSION,
@@ -145,5 +146,5 @@ def new_instance(workload: Obj, generation: int, replica: int) -> Obj:
             **({"annotations": marks} if is_bare(workload.get("spec", {})) else {}),
             **({"finalizers": [STOPPED]} if _one_after_the_other(workload) else {}),
         },
-        "spec": {"workload": name, "generation": generation, "replica": replica},
+        "spec": {"workload": name, "generation": generation, "replica": replica, **alias},
     }

@@ -65,11 +65,13 @@ class ServedInstance(msgspec.Struct, frozen=True, kw_only=True):
     uplink: Uplink | None = None
     network: str = ""
     """The path of its network namespace, if it has an uplink."""
+    alias: str = ""
+    """Its workload's alias, if the name is hidden."""
 
     @property
     def workload(self) -> str:
-        """The name of the Instance's workload."""
-        return self.names[1] if self.names[1:] else ""
+        """What policies and other nodes call the Instance's workload."""
+        return self.alias or (self.names[1] if self.names[1:] else "")
 
     def hears(self, protocol: Protocol, port: int) -> bool:
         """True if others may connect to the Instance at this port."""
@@ -88,6 +90,7 @@ class ServiceBackend(msgspec.Struct, frozen=True, kw_only=True):
     """A workload to which a service leads."""
 
     name: str
+    """What the chain and policies call it."""
     object_id: bytes
     targets: tuple[int, ...]
     """The workload's port behind each of the service's, in their order."""
@@ -99,6 +102,12 @@ class ServiceBackend(msgspec.Struct, frozen=True, kw_only=True):
     """True if the service's name stands for each of its replicas."""
     hostname: str | None = None
     """What they are called below that name, besides their numbers."""
+    hidden_name: str = ""
+
+    @property
+    def called(self) -> str:
+        """The name that its owner wrote, and that DNS knows."""
+        return self.hidden_name or self.name
 
 
 class Service(msgspec.Struct, frozen=True, kw_only=True):

@@ -274,8 +274,8 @@ def end(directory: Path) -> None:
 def _called(service: Service) -> Iterator[str]:
     """Yields the names that need an address: the service's, and those of its replicas."""
     yield (called := f"{service.namespace}/{service.name}")
-    yield from (f"{called}/{of.name}-{ready.replica}" for of in service.workloads for ready in of.ready)
-    yield from (f"{called}/{of.name}-{rank}" for of in service.workloads for rank in range(of.ranks))
+    yield from (f"{called}/{of.called}-{ready.replica}" for of in service.workloads for ready in of.ready)
+    yield from (f"{called}/{of.called}-{rank}" for of in service.workloads for rank in range(of.ranks))
 
 
 def _version() -> str:

@@ -25,13 +25,15 @@ class DeletedClaim:
     """Is the last deleted claim of a name that had data."""
 
     envelope: Envelope
+    name: str
+    """The name by which it was looked up, or as far as this node knows it."""
     at_s: int
     is_held: bool
     """True until its node removes the data."""
 
     @property
     def address(self) -> ClaimAddress:
-        return address_in(self.envelope)
+        return address_in(self.envelope, self.name)
 
     @property
     def place(self) -> str:
@@ -45,8 +47,8 @@ def deleted_claims(projection: Projection) -> Iterator[DeletedClaim]:
 
 def deleted_claim(projection: Projection, namespace: str, name: str) -> DeletedClaim | None:
     """Returns that of one name, however old."""
-    row = projection.deleted().get((_CLAIM, object_id(namespace, name)))
-    return _read(row, projection) if row is not None else None
+    row = projection.deleted().get((_CLAIM, projection.names.id_of("PersistentVolumeClaim", namespace, name)))
+    return _read(row, projection, name) if row is not None else None
 
 
 def held_claim(projection: Projection, namespace: str, name: str) -> DeletedClaim | None:
@@ -54,14 +56,15 @@ def held_claim(projection: Projection, namespace: str, name: str) -> DeletedClai
     deleted = deleted_claim(projection, namespace, name)
     if deleted is None or not deleted.is_held or not any(is_at(deleted.place, peer) for peer in projection.members()):
         return None
-    earlier = projection.deleted()[_CLAIM, object_id(namespace, name)].namespace_owner
+    earlier = projection.deleted()[_CLAIM, deleted.envelope.object_id].namespace_owner
     present = projection.object(KINDS["Namespace"], object_id(namespace, ""))
     return deleted if present is not None and earlier in ("", present.owner) else None
 
 
-def _read(row: DeletedRow, projection: Projection) -> DeletedClaim | None:
+def _read(row: DeletedRow, projection: Projection, name: str = "") -> DeletedClaim | None:
     envelope, tip = envelope_of(row), projection.tip()
     if envelope is None:
         return None
     is_held = tip is None or tip.timestamp_s < row.at_s + HELD_S
-    return DeletedClaim(envelope=projection.with_annex(envelope), at_s=row.at_s, is_held=is_held)
+    name = name or projection.names.name_of(envelope)
+    return DeletedClaim(envelope=projection.with_annex(envelope), name=name, at_s=row.at_s, is_held=is_held)

@@ -20,6 +20,7 @@ from veil.store.ahead import NAMESPACE, Ahead, Key
 from veil.store.collector import collector_paused
 from veil.store.database import open_cache, transaction
 from veil.store.name_reuse import NamespaceLife, life_from
+from veil.store.names import NameBook
 from veil.store.past import Past
 from veil.store.rows import (
     Announced,
@@ -110,6 +111,7 @@ class Projection:
         self._revisions = Counter[str]()
         self.annexes: dict[bytes, Annex] = {}
         """The annexes that envelopes name, by digest, as far as :class:`veil.objects.reader.ChainReader` has fetched them."""
+        self.names = NameBook(self.object, self.life)
         self._tip: BlockRow | None = None
         self._known: defaultdict[str, dict[Any, Any]] = defaultdict(dict)
         """What was read of each table since it last changed."""

@@ -2,6 +2,8 @@
 
 A directory keeps its path for life: nothing is moved under a running program, and a Kubernetes cluster could not move it. So a
 claim names the directory, which may have been made for a StatefulSet or for an earlier claim of the same name.
+
+Hosts go by what the chain calls a claim. An alias names no StatefulSet, so a claim with a hidden name has a folder of its own.
 """
 
 import re
@@ -77,9 +79,9 @@ def address_at(namespace: str, claim: str, origin: ClaimOrigin) -> ClaimAddress:
     return ClaimAddress(namespace=namespace, owner=rest[1], uid=uid, volume=claim[:volume_chars], replica=int(rest[2]))
 
 
-def address_in(claim: Envelope) -> ClaimAddress:
-    """Returns the directory of the claim with this envelope."""
-    return address_at(claim.namespace, claim.name, claim.steering.origin or (claim.uid, 0))
+def address_in(claim: Envelope, name: str = "") -> ClaimAddress:
+    """Returns the directory of the claim with this envelope, by ``name`` or else by what the chain calls it."""
+    return address_at(claim.namespace, name or claim.name, claim.steering.origin or (claim.uid, 0))
 
 
 def sealed_size(node: PeerId, size_bytes: int) -> bytes:

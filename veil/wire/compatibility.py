@@ -85,6 +85,7 @@ ORGANISATION_LABELS = ReleaseFeature((0, 9, 0))  # each node has its organisatio
 POD_RULES = ReleaseFeature((0, 9, 0))  # a template has Kubernetes' names, variables and shared namespaces
 SHARES = ReleaseFeature((0, 9, 0))  # a round may ask only own nodes and shares, and news of room can be for one workload
 GUEST_RECORDS = ReleaseFeature((0, 9, 0))  # a node lists its guests for its organisation, and counts their hours
+HIDDEN_NAMES = ReleaseFeature((0, 9, 0))  # the chain has the objects of a new namespace under aliases
 HOME_IMAGES = ReleaseFeature((0, 9, 0))  # a holder fetches a namespace's loaded images from its home nodes
 STANDBY_CHANNEL = ReleaseFeature((0, 9, 0))  # nodes use the state channel only while the chain stands
 STATUS_RECORDS = ReleaseFeature((0, 9, 0))  # a replica's status is a numbered record

@@ -115,7 +115,8 @@ def write_resources(resources: Resources, *, extensible: bool) -> bytes:
 def _filled(resources: Resources) -> Resources:
     """Returns ``resources`` with a filler, so that their length depends only on the containers' names and on the needs."""
     names = resources.containers.keys() | resources.written.keys()
-    blank = Resources(containers=dict.fromkeys(resources.containers, ContainerResources()), needs=resources.needs)
+    containers = dict.fromkeys(resources.containers, ContainerResources())
+    blank = Resources(containers=containers, needs=resources.needs, aliases=resources.aliases)
     room = len(encode(blank)) + sum(len(name) + FIGURES_MAX_BYTES for name in names) + _SPARE_BYTES
     return replace(resources, filler=bytes(room - len(encode(resources))))
 

@@ -14,6 +14,9 @@ NAME_MAX_CHARS = 63
 LONG_NAME_MAX_CHARS = 253
 """How long the name of a ConfigMap or Secret may be, as in Kubernetes: Helm calls a Secret after its release and revision."""
 
+ALIAS_CHARS = 28
+"""The length of what stands for a hidden name: `x-`, and 130 bits in base32."""
+
 LABEL = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?\Z"
 """Matches a part of a DNS name, which is what most objects, containers and namespaces are called."""
 

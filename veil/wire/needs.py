@@ -6,6 +6,7 @@ from typing import Literal, get_args
 from msgspec import field
 
 from veil.wire.codec import ExtensibleMessage, Message
+from veil.wire.names import Label
 from veil.wire.scalars import UInt
 
 HostPort = tuple[UInt, Literal["TCP", "UDP"]]
@@ -82,3 +83,5 @@ class MachineNeeds(ExtensibleMessage, frozen=True):
     It is empty without datasets: only their sites need it, and a node that declines an offer reads it, too.
     A tag is followed by ``@`` and its digest where the node that admitted the template found that out.
     """
+    workload: Label | None = None
+    """The workload's hidden name, which the sites of its datasets see when they approve it."""

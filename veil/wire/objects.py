@@ -80,6 +80,7 @@ ObjectKind = Literal[
 def object_id(namespace: str, name: str) -> ObjectId:
     """Returns 16 bytes of SHA-256 of the namespace, then 16 of the name (a Namespace itself has an empty name).
 
+    ``name`` is what the chain calls the object: :mod:`veil.store.names` finds the id for a name that a user wrote.
     The registry reads the namespace's half for its access control, without ever learning more than the hash.
     """
     return ObjectId(
@@ -105,7 +106,7 @@ class Envelope(ExtensibleMessage, frozen=True, tag="veil/envelope.5"):
     kind: ObjectKind
     namespace: str
     name: Annotated[str, Meta(min_length=1, max_length=LONG_NAME_MAX_CHARS)]
-    """The object's name; releases before 0.3.0 read none of over NAME_MAX_CHARS."""
+    """The object's name or its alias; releases before 0.3.0 read none of over NAME_MAX_CHARS."""
     uid: Bytes16
     labels: Labels = {}
     replicas: Annotated[int, Meta(ge=0, le=REPLICAS_MAX)] = 0
@@ -142,6 +143,8 @@ class Envelope(ExtensibleMessage, frozen=True, tag="veil/envelope.5"):
     """The digests of the datasets that the template mounts (:mod:`veil.wire.datasets`)."""
     organisations: Annotated[tuple[_Account, ...], Meta(max_length=ORGANISATIONS_MAX)] = field(default=(), name="!orgs")
     """Only their nodes may run a workload. A Namespace's are the default of its workloads (:mod:`veil.store.organisations`)."""
+    name_key: Annotated[bytes, Meta(max_length=16)] = field(default=b"", name="!names")
+    """The fingerprint of a Namespace's name key; empty if its objects' names are public (:mod:`veil.wire.aliases`)."""
 
     @property
     def object_id(self) -> ObjectId:
@@ -175,6 +178,13 @@ class Annex(ExtensibleMessage, frozen=True, tag="veil/annex.1"):
     labels: Annotated[dict[_AnnexedText, _AnnexedText], Meta(max_length=LABELS_MAX)] = {}
     places: Annotated[tuple[Annotated[str, Meta(max_length=PLACE_CHARS)], ...], Meta(max_length=REPLICAS_MAX)] = ()
     """Every node makes a claim for each."""
+
+
+class SealedName(ExtensibleMessage, frozen=True, tag="veil/sealed-name.1"):
+    """Holds the plaintext of what an envelope with an alias leaves out."""
+
+    name: Annotated[str, Meta(min_length=1, max_length=LONG_NAME_MAX_CHARS)]
+    labels: Annotated[dict[_AnnexedText, _AnnexedText], Meta(max_length=LABELS_MAX)] = {}
 
 
 @lru_cache(maxsize=ENVELOPES_REMEMBERED)
@@ -274,6 +284,8 @@ class Resources(ExtensibleMessage, frozen=True, tag="veil/resources.2"):
     """Memory that the released form counts and no container gets. The demand was encrypted with it, and winners check that."""
     written: dict[str, dict[str, dict[str, str]]] = {}
     """The requests and limits of each container and init container, as their author wrote them. They are only shown."""
+    aliases: dict[str, str] = {}
+    """What hosts are told of hidden names, where the template is public and so cannot tell them."""
     filler: bytes = b""
     """Zeros that make the length the same for all figures (:func:`veil.wire.forms.write_resources`)."""
 

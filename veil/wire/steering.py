@@ -71,6 +71,10 @@ class Steering(ExtensibleMessage, frozen=True):
     """The claim's size, sealed to its node, so that it grows under a running program."""
     notes: OptionalDigest = b""
     """Digest of the SealedPart with annotations, finalizers and owner references (:mod:`veil.objects.metadata.notes`)."""
+    sealed_name: OptionalDigest = field(default=b"", name="name")
+    """Digest of the SealedPart with the name and labels, where they are hidden (:mod:`veil.objects.names`)."""
+    sealed_key: OptionalDigest = field(default=b"", name="key")
+    """Digest of the SealedPart that gives a Namespace's name key to its home nodes."""
     held: bool = False
     """True if the notes have a finalizer that a deletion waits for."""
     owned: bool = False
@@ -83,6 +87,11 @@ class Steering(ExtensibleMessage, frozen=True):
     """True if a workload's replicas end while its deletion waits."""
     grace: Annotated[int, Meta(ge=0, le=DELETION_GRACE_MAX_S)] | None = None
     """How many seconds the containers of a deleted Pod with ``once`` get. Its node stops them, and keeps its binding."""
+
+    @property
+    def sealed_parts(self) -> tuple[bytes, ...]:
+        """Returns the digests of the contents that it names; empty ones for none."""
+        return self.notes, self.sealed_name, self.sealed_key
 
     @property
     def leaves_data(self) -> bool:

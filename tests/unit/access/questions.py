@@ -37,7 +37,7 @@ from veil.wire.peers.status import StatusBatch, StatusRecord
 from veil.wire.peers.tasks import TasksQuestion
 from veil.wire.peers.updates import KeysDeposit, ObjectKeysQuestion
 from veil.wire.peers.use import UseQuestion
-from veil.wire.peers.views import ViewQuestion
+from veil.wire.peers.views import NameKeyQuestion, ViewQuestion
 from veil.wire.peers.words import WordsQuestion
 from veil.wire.placement import rounds
 from veil.wire.placement.holders import Holding
@@ -93,6 +93,7 @@ def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
         "logs-open/1": [LogOpen(reader=name, follow=True, **REPLICA)],
         "epoch-consents/1": [ConsentsQuestion(digest=bytes(32))],
         "mark-down/1": [MarkDownQuestion(peer=winner, incarnation=1)],
+        "name-key/1": [example_with(NameKeyQuestion, namespace=SPACE)],
         "names-deposit/1": [example_with(NamesDeposit, namespace=SPACE)],
         "pads/1": [example_with(PadsQuestion, epoch=1)],
         "pending/1": [signed_by(whole, peer, example_with(rounds.PendingReason, object_id=HELLO))],

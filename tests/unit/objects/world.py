@@ -5,6 +5,7 @@ import itertools
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
+from pathlib import Path
 
 from tests.doubles.chain.ledger import Ledger
 from tests.doubles.chain.registry import FAKE_PARTS, FakeChain
@@ -18,14 +19,17 @@ from veil.identity import Identity
 from veil.manifest.references import Objects
 from veil.manifest.validation.validate import validate_object
 from veil.objects.canonical import Admitted
+from veil.objects.names.keys import NameKeys
 from veil.objects.sealing import EpochKeys
 from veil.objects.writer import BuildsOf, ChainWriter, WriterLookups
 from veil.store.objects import RV_BLOCK, ObjectStore
 from veil.store.projection import Projection
 from veil.types import Address, Digest, Epoch, Obj
-from veil.wire.codec import decode
-from veil.wire.nodes import prove_possession
+from veil.wire.codec import decode, encode
+from veil.wire.nodes import NodeInfo, prove_possession
 from veil.wire.objects import KINDS, Envelope, object_id
+from veil.wire.policy import NEW_CLUSTER, write_policy
+from veil.wire.signed import sign
 
 EPOCH = Epoch(1)
 THRESHOLD = 2
@@ -41,6 +45,7 @@ class Node:
     store: ObjectStore
     writer: ChainWriter
     acting: ActingHome
+    name_keys: NameKeys
     following: asyncio.Task[None] | None = None
 
 
@@ -55,6 +60,11 @@ class World:
     nodes: list[Node] = field(default_factory=list)
     builds: BuildsOf | None = None
     """What registries say of tags; None: nothing."""
+    operators: dict[int, Address] = field(default_factory=dict)
+    """The nodes that have another operator, by number."""
+    hides_names: bool = False
+    directory: Path | None = None
+    """Has a folder for each node's name keys."""
 
     async def start(self) -> None:
         self.ledger = Ledger(self.operator)
@@ -67,28 +77,45 @@ class World:
             self.keys = None
         else:
             await FakeChain(self.ledger, self.operator).publish_epoch(EPOCH, Digest(b"e" * 32), FAKE_PARTS)
-        for identity in identities:
-            self.nodes.append(self._node(identity))
+        for number, identity in enumerate(identities):
+            self.nodes.append(self._node(identity, self.operators.get(number, self.operator)))
         for node in self.nodes:
             await node.mesh.start()
             node.mesh.allow(dict.fromkeys(committee, ()))
             node.following = asyncio.create_task(follow(node.chain, node.projection))
-        for identity in identities:
-            proof = prove_possession(identity, self.first.chain.cluster, self.operator)
-            await self.first.chain.register_node_with_proof(identity.peer_id, self.operator, proof)
-            await self.first.chain.approve_node(identity.peer_id)
+        for node in self.nodes:
+            proof = prove_possession(node.identity, node.chain.cluster, node.chain.operator)
+            await node.chain.register_node_with_proof(node.identity.peer_id, node.chain.operator, proof)
+            await self.first.chain.approve_node(node.identity.peer_id)
+        if self.hides_names:
+            await self.first.chain.set_policy(write_policy(NEW_CLUSTER))
+            for number, node in enumerate(self.nodes):
+                await introduce(node, f"node-{number}")
         await self.settle()
         await self.first.writer.apply(valid(namespace()), None)
-        for node in self.nodes:
+        for node in () if self.hides_names else self.nodes:
             node.store.put(namespace())
         await self.settle()
+        for node in self.nodes:
+            await node.name_keys.sync()
 
-    def _node(self, identity: Identity) -> Node:
-        chain, counter = FakeChain(self.ledger, self.operator), itertools.count(1, RV_BLOCK)
+    async def restart(self, number: int) -> Node:
+        """Starts a node again with its identity and its folder, and without its store and its contents."""
+        await _stop(before := self.nodes[number])
+        node = self.nodes[number] = self._node(before.identity, before.chain.operator)
+        await node.mesh.start()
+        node.mesh.allow({other.identity.peer_id: () for other in self.nodes})
+        node.following = asyncio.create_task(follow(node.chain, node.projection))
+        await self.settle()
+        return node
+
+    def _node(self, identity: Identity, operator: Address) -> Node:
+        chain, counter = FakeChain(self.ledger, operator), itertools.count(1, RV_BLOCK)
         mesh = self.network.mesh(identity.peer_id)
         projection = Projection(None, chain.cluster)
         store = ObjectStore(None, reserve_rv=lambda count: next(counter))
         acting = ActingHome(mesh, projection, LoopClock())
+        name_keys = NameKeys(self.directory and self.directory / identity.peer_id.hex(), identity, mesh, projection)
         writer = ChainWriter(
             identity=identity,
             chain=chain,
@@ -96,9 +123,9 @@ class World:
             projection=projection,
             store=store,
             silence_max_s=2.0,
-            lookups=WriterLookups(acting=acting, keys=lambda: self.keys, builds=self._builds),
+            lookups=WriterLookups(acting=acting, name_keys=name_keys, keys=lambda: self.keys, builds=self._builds),
         )
-        return Node(identity, mesh, chain, projection, store, writer, acting)
+        return Node(identity, mesh, chain, projection, store, writer, acting, name_keys)
 
     async def _builds(self, namespace: str, template: Obj, contents: Objects, confidential: bool) -> dict[str, str]:
         return await self.builds(namespace, template, contents, confidential) if self.builds else {}
@@ -121,18 +148,28 @@ class World:
 
     async def close(self) -> None:
         for node in self.nodes:
-            if node.following is not None:
-                node.following.cancel()
-                with suppress(asyncio.CancelledError):
-                    await node.following
-            await node.mesh.close()
-            node.store.close()
-            node.projection.close()
+            await _stop(node)
+
+
+async def _stop(node: Node) -> None:
+    if node.following is not None:
+        node.following.cancel()
+        with suppress(asyncio.CancelledError):
+            await node.following
+    await node.mesh.close()
+    node.store.close()
+    node.projection.close()
+
+
+async def introduce(node: Node, name: str) -> None:
+    """Publishes the node's info, which gives it its operator's rights."""
+    info = NodeInfo(peer=node.identity.peer_id, sequence=1, name=name, addresses=())
+    await node.chain.publish_node_info(node.identity.peer_id, encode(sign(node.identity, node.chain.cluster, info)))
 
 
 @asynccontextmanager
-async def cluster(count: int = 3, *, epoch: bool = True) -> AsyncIterator[World]:
-    world = World(count=count, epoch=epoch)
+async def cluster(count: int = 3, *, epoch: bool = True, hides_names: bool = False) -> AsyncIterator[World]:
+    world = World(count=count, epoch=epoch, hides_names=hides_names)
     try:
         await world.start()
         yield world

@@ -65,6 +65,8 @@ files:
   - { name: standby-names/, since: "0.9.0" }
   # the content key of each workload's part that is older than this home node, sealed to it; other home nodes give them again
   - { name: home-keys/, since: "0.9.0" }
+  # NAMESPACE-FINGERPRINT.key: JSON of the format name-key/1, sealed to the node (veil/objects/names/key_files.py)
+  - { name: name-keys/, since: "0.9.0" }
   # a dealer's messages of a joint ceremony: "VLP1", a head, the readers, the content
   - { name: posts/, since: "0.7.0" }
   # secp256k1: 64 hexadecimal digits
@@ -301,6 +303,10 @@ messages:
     veil/usage-sums.1: "0.9.0"
     veil/image-piece-question.1: "0.9.0"
     veil/image-piece.1: "0.9.0"
+    veil/aliased-workload.1: "0.9.0"
+    veil/name-key-answer.1: "0.9.0"
+    veil/name-key-question.1: "0.9.0"
+    veil/sealed-name.1: "0.9.0"
     veil/object-keys-question.1: "0.9.0"
     veil/object-keys.1: "0.9.0"
     veil/keys-deposit.1: "0.9.0"

@@ -8,13 +8,13 @@ Each packet is judged, also of a connection that was let through once: ``ct stat
 rules of before allowed, or what came by while there were none.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv4Network, collapse_addresses
 from string import Template
 
 from veil.agent.network.dataset_rules import LimitedLink, limited_chains
-from veil.agent.network.policy_rules import Members, narrowed
+from veil.agent.network.policy_rules import narrowed
 from veil.outbound.inside import CLOSED, is_lan
 from veil.runtime.ports import PortMapping
 from veil.services.addresses import NAMES_PORT, POOL, SERVICES_PORT
@@ -50,11 +50,13 @@ class Attached:
     """An Instance with an uplink has no neighbours."""
     network: str = ""
     """The path of its network namespace, if it has an uplink."""
+    alias: str = ""
+    """Its workload's alias, if the name is hidden."""
 
     @property
     def workload(self) -> str:
-        """The name of the Instance's workload."""
-        return self.names[1] if self.names[1:] else ""
+        """What policies and other nodes call the Instance's workload."""
+        return self.alias or (self.names[1] if self.names[1:] else "")
 
 
 @dataclass(frozen=True, slots=True)
@@ -202,7 +204,7 @@ def rules(
         members="\n".join(f"chain members{at} {{ ip daddr {_set(members[name])} accept; }}" for name, at in number.items()),
         neighbours=_elements(f"{one.address} : jump members{number[one.namespace]}" for one in neighbours),
         narrowed=narrow.chains,
-        limited=limited_chains(_limited(everyone, workloads), gateway_of(subnet)),
+        limited=limited_chains(_limited(everyone), gateway_of(subnet)),
         narrow_leaving=_elements(narrow.leaving),
         narrow_entering=_elements(narrow.entering),
         gateway=gateway_of(subnet),
@@ -221,10 +223,13 @@ def _to_other_nodes(network: IPv4Network, subnets: Iterable[IPv4Network], allowe
     yield f"  ip daddr {network} ip daddr != {_set(subnets)} meta l4proto {{ tcp, udp }} redirect to :{SERVICES_PORT}"
 
 
-def _limited(everyone: Iterable[Attached], workloads: Mapping[str, Members]) -> Iterator[LimitedLink]:
+def _limited(everyone: Sequence[Attached]) -> Iterator[LimitedLink]:
+    addresses: dict[tuple[str, ...], list[IPv4Address]] = {}
+    for one in everyone:
+        addresses.setdefault((one.namespace, *one.names[1:2]), []).append(one.address)
     for one in everyone:
         if one.reach is not None:
-            named = [address for name in one.reach.workloads for address in workloads[one.namespace].get(name, ())]
+            named = [address for name in one.reach.workloads for address in addresses.get((one.namespace, name), ())]
             yield LimitedLink(one.interface, tuple(named), one.reach.incoming)
 
 

@@ -82,6 +82,7 @@ class _Record(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     reach: SiteLimit | msgspec.UnsetType = msgspec.UNSET
     """It is written only for an Instance with a dataset: earlier versions read no record that has it."""
     uplink: Uplink | msgspec.UnsetType = msgspec.UNSET
+    alias: str | msgspec.UnsetType = msgspec.UNSET
 
     @property
     def own_address(self) -> str:
@@ -469,6 +470,7 @@ class Networks:
                 namespace=record.namespace,
                 own=record.own,
                 names=record.names,
+                alias=record.alias or "",
                 instance=instance,
                 listens=record.listens,
                 datagrams=record.datagrams if isinstance(record.datagrams, tuple) else (),
@@ -503,6 +505,7 @@ class Networks:
                 network.datagrams,
                 network.reach or msgspec.UNSET,
                 network.uplink or msgspec.UNSET,
+                network.alias or msgspec.UNSET,
             )
             if network.pod_names is not None and way is self._ways.links and network.uplink is None:
                 (home / HOSTS).write_text(kubelets_hosts(attached.address, [*network.pod_names.in_hosts_file], network.aliases))

@@ -13,6 +13,7 @@ from typing import Any
 
 from veil.agent.volumes.directories import ClaimDirectory
 from veil.types import Generation, ObjectId, ReplicaKey
+from veil.wire.aliases import Aliases, public_name_in
 from veil.wire.objects import Resources
 
 LABEL_NODE = "veil.dev/node"
@@ -51,6 +52,8 @@ class DesiredInstance:
     workload: str
     spec: Mapping[str, Any]
     resources: Resources
+    aliases: Aliases = field(default_factory=dict)
+    """What the chain calls the workload and the objects that it refers to, where their names are hidden."""
     uid: str = ""
     """The workload's uid, in hexadecimal: it names the directories that were made for it. Empty while the chain has not been
     read."""
@@ -79,6 +82,11 @@ class DesiredInstance:
     """True if one has lost a key that a variable needs. That has the same effect."""
     stop_s: int | None = None
     """The grace period of a Pod with ``once`` that is deleted or has failed. It ends for good, and keeps its status and logs."""
+
+    @property
+    def alias(self) -> str:
+        """Returns what other nodes call the workload; empty if its name is public."""
+        return public_name_in(self.aliases, "Workload", self.workload) if self.aliases else ""
 
 
 def container_id(key: ReplicaKey, container: str) -> str:

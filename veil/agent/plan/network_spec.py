@@ -47,6 +47,8 @@ class Network:
     uplink: Uplink | None = None
     pod_names: PodNames | None = None
     """With these it has a kubelet's hosts, hostname and resolv.conf."""
+    alias: str = ""
+    """What policies and other nodes call its workload, if the name is hidden."""
 
     @property
     def asked(self) -> str:

@@ -296,7 +296,7 @@ def _shared(desired: DesiredInstance, surroundings: Surroundings, variables: Ins
     names = variables.names
     home, by_runtime = surroundings.network_home, surroundings.network_by_runtime
     network = network_of(template, home, desired.namespace, names.on_node, own=desired.own, by_runtime=by_runtime)
-    network = network and replace(network, pod_names=names.by_rules)
+    network = network and replace(network, pod_names=names.by_rules, alias=desired.alias)
     if template.get("shareProcessNamespace") and (template.get("hostPID") or datasets_of(template)):
         raise ValueError("its containers cannot share their processes")
     if needing_isolation(template) and (network is None or template.get("hostIPC") or datasets_of(template)):

@@ -124,7 +124,7 @@ class FitQuestions:
         """Writes the trial, waits, and removes it. It notes the cost in ``item``."""
         parts, rounds = trial.parts, self._sources.rounds
         try:
-            await self._sources.writer.apply(trial, None)
+            written = await self._sources.writer.apply(trial, None)
         except NotSeenYet as error:
             raise DeadlineExceeded(f"this node lags behind the chain, and {LEFT_OVER}", hint="run `veil doctor`") from error
         try:
@@ -135,7 +135,7 @@ class FitQuestions:
             needed = self._terms.needed_permissions(parts, reading.reason)
             return TrialReading(reading.fitting, answers.PERMISSION_NEEDED, needed) if needed else reading
         finally:
-            if not await asyncio.shield(self._remove(parts.namespace, parts.name)):
+            if not await asyncio.shield(self._remove(written)):
                 item["notes"].append(LEFT_OVER)
 
     async def _reading(self, namespace: str, name: str) -> TrialReading:
@@ -153,10 +153,11 @@ class FitQuestions:
             await asyncio.sleep(LOOK_S)
         return answers.INTERRUPTED
 
-    async def _remove(self, namespace: str, name: str) -> bool:
+    async def _remove(self, trial: Obj) -> bool:
         """Returns whether the trial is gone."""
+        namespace, name = trial["metadata"]["namespace"], trial["metadata"]["name"]
         try:
-            await self._sources.writer.delete({"kind": "Workload", "metadata": {"namespace": namespace, "name": name}})
+            await self._sources.writer.delete(trial)
         except (NotFound, NotSeenYet):
             return True
         except VeilError as error:

@@ -69,6 +69,9 @@ class PoolBounds(NamedTuple):
     idle_s: int
 
 
+BOUND_LABELS = tuple(bound.label for bound in _BOUNDS.values())
+
+
 def is_pool(obj: Obj) -> bool:
     """True for the Workload of a TaskPool, and for the Instances that are its slots."""
     return _BOUNDS["maxSlots"].label in (obj.get("metadata", {}).get("labels") or ())

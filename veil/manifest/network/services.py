@@ -15,7 +15,7 @@ from veil.manifest.kubernetes.pods import POD_RULES, is_bare
 from veil.manifest.network.label_index import LabelIndex, text_labels
 from veil.manifest.pod_labels import JOB_NAME
 from veil.manifest.sidecars import lasting
-from veil.types import LABEL_GENERATION, LABEL_REPLICA, LABEL_WORKLOAD, TEMPLATE_GENERATION, Obj
+from veil.types import LABEL_GENERATION, LABEL_REPLICA, LABEL_WORKLOAD, TEMPLATE_GENERATION, Obj, public_name
 from veil.wire.names import is_label
 from veil.wire.network_policies import Protocol
 
@@ -127,7 +127,12 @@ _PROTOCOLS: tuple[Protocol, ...] = ("TCP", "UDP")
 
 
 def _is_reached(workload: Obj) -> bool:
-    return any(_own_ports(workload, protocol) for protocol in _PROTOCOLS) or _is_open(workload)
+    """True if the workload has a DNS name of its own, which all hosts of its namespace then learn.
+
+    Kubernetes gives every pod a network, and none a name. So for its kinds only a port says that a hidden name is to be found.
+    """
+    stays_hidden = public_name(workload) != workload["metadata"]["name"] and POD_RULES in template_of(workload)
+    return any(_own_ports(workload, protocol) for protocol in _PROTOCOLS) or (_is_open(workload) and not stays_hidden)
 
 
 def _own(name: str, workload: Obj) -> Listed:

@@ -17,7 +17,6 @@ from veil.node.backups.renewal import RENEWAL_S, renew_rules
 from veil.node.backups.restores import Restores
 from veil.node.backups.supervision import BACKUPS_S, BackupContext, BackupSupervision
 from veil.node.backups.work import ClaimWork, access_of
-from veil.node.instances.replicas import object_of
 from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts
 from veil.node.parts.cluster_state import ClusterState
@@ -30,10 +29,11 @@ from veil.placement.gate.holders import data_holder
 from veil.placement.holder import DataHolder
 from veil.pods.namespace import KubernetesNamespace
 from veil.store.deleted_claims import deleted_claims
-from veil.types import Obj, ReplicaKey, metadata_of
+from veil.store.names import object_of
+from veil.types import Obj, ReplicaKey
 from veil.wire import compatibility
 from veil.wire.claims import ClaimAddress
-from veil.wire.objects import KINDS, namespace_id, object_id
+from veil.wire.objects import KINDS, namespace_id
 from veil.wire.peers.backups import BACKUP, OLD_BACKUP
 from veil.wire.policy import least_version_in
 from veil.wire.steering import place_of
@@ -118,9 +118,8 @@ def _held_claims(state: ClusterState) -> list[ClaimAddress]:
 
 
 def _is_newest(state: ClusterState, obj: Obj) -> bool:
-    metadata = metadata_of(obj)
-    row = state.projection.object(KINDS[obj["kind"]], object_id(metadata["namespace"], metadata["name"]))
-    return row is not None and row.generation == metadata["generation"]
+    row = state.projection.object(KINDS[obj["kind"]], object_of(obj))
+    return row is not None and row.generation == obj["metadata"]["generation"]
 
 
 def _phase(work: Execution, key: ReplicaKey) -> str:

@@ -18,8 +18,9 @@ from veil.mesh.ports import Mesh
 from veil.placement.holder import DataHolder
 from veil.store.backup_records import BackedClaim
 from veil.store.objects import ObjectStore
-from veil.types import Obj, PeerId, Random
+from veil.types import Obj, PeerId, Random, public_name
 from veil.wire import compatibility
+from veil.wire.claims import address_at
 from veil.wire.codec import decode, encode
 from veil.wire.compatibility import release_of
 from veil.wire.peers.backups import BACKUP, OLD_BACKUP, BackupAnswer, BackupOrder, BackupProgress, BackupStop
@@ -87,7 +88,7 @@ class Errands:
         return BackupOrder(
             id=id or self._random.bytes(16),
             action=action,
-            claim=claim.address,
+            claim=address_at(claim.namespace, public_name(claim.stored), claim.address.origin),
             name=claim.name,
             access=self._access_of(secret, claim),
             size_bytes=parse_bytes(size_of(stored["spec"])) if stored and stored["spec"] else 0,

@@ -10,6 +10,7 @@ from veil.objects.canonical import Admitted
 from veil.store.backup_records import RECORD, backed_claims, is_record, rules_in, state_in, state_of, template_records
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj
+from veil.wire.aliases import is_alias
 from veil.wire.claims import ClaimAddress
 
 LEFT_S = 600.0
@@ -56,12 +57,14 @@ class BackupLeftovers:
     def _find_leftovers(self) -> Iterator[Obj]:
         claims = self._store.list(CLAIM)
         uids = {obj["metadata"].get("uid") for obj in (*claims, *self._store.list("Workload"))}
-        for directory in (*map(address_of, claims), *self._held_claims()):
+        directories = (*map(address_of, claims), *self._held_claims())
+        in_doubt = {directory.namespace for directory in directories if is_alias(directory.claim)}  # rules go by names
+        for directory in directories:
             uids.add(str(UUID(bytes=directory.uid)))
             uids |= {record.uid for record, _ in template_records(self._store, directory.namespace, directory.claim)}
         for obj in filter(is_record, self._store.list(RECORD)):
             content = rules_in(obj) or state_in(obj)
-            if content is not None and content.uid not in uids:
+            if content is not None and content.uid not in uids and obj["metadata"]["namespace"] not in in_doubt:
                 yield obj
         busy = {claim.namespace for claim in backed_claims(self._store) if state_of(claim, self._store).is_restoring}
         for obj in claims:

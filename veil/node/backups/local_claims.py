@@ -24,6 +24,7 @@ from veil.runtime.ports import ExecSession
 from veil.store.envelopes import envelope_of
 from veil.store.projection import Projection
 from veil.types import PeerId, ReplicaKey, namespace_of
+from veil.wire.aliases import public_name_in
 from veil.wire.claims import ClaimAddress, address_in, claim_name
 from veil.wire.objects import KINDS, Envelope, object_id
 from veil.wire.peers.backups import BackupOrder
@@ -231,6 +232,9 @@ def _volumes_of(instance: DesiredInstance, claim: ClaimAddress) -> set[str]:
 
     def mounts_claim(volume: Mapping[str, Any]) -> bool:
         name = volume["claim"].get("name") or claim_name(volume["name"], instance.workload, instance.key.replica)
-        return (instance.namespace, name) == (claim.namespace, claim.claim)
+        return (instance.namespace, public_name_in(instance.aliases, "PersistentVolumeClaim", str(name))) == (
+            claim.namespace,
+            claim.claim,
+        )
 
     return {volume["name"] for volume in instance.spec.get("volumes") or () if "claim" in volume and mounts_claim(volume)}

@@ -16,10 +16,11 @@ from veil.identity import peer_id_text
 from veil.manifest.git_sources import RECORDED
 from veil.mesh.ports import Mesh
 from veil.node.gitops.events import EventsOfSources
+from veil.store.names import object_of
 from veil.store.objects import ObjectStore
 from veil.types import Obj, PeerId, namespace_of
 from veil.wire.codec import decode, encode
-from veil.wire.objects import namespace_id, object_id
+from veil.wire.objects import namespace_id
 from veil.wire.peers.sources import SOURCES_MAX, STATUS_MAX_BYTES, SourcesAnswer, SourcesQuestion, SourceStatus
 
 log = logging.getLogger(__name__)
@@ -55,7 +56,7 @@ class Sources:
         self._access.check(SOURCES, sender, wanted)
         statuses = []
         for source in self._store.list("GitSource"):
-            source_id = object_id(source["metadata"]["namespace"], source["metadata"]["name"])
+            source_id = object_of(source)
             fields = {key: value for key, value in (source.get("status") or {}).items() if key not in RECORDED}
             status = msgspec.json.encode(fields)
             if namespace_of(source_id) == wanted and len(status) <= STATUS_MAX_BYTES:
@@ -76,7 +77,7 @@ class Sources:
         is_news = False
         with self._store.batch():
             for source in self._store.list("GitSource", namespace):
-                status, current = reported.get(object_id(namespace, source["metadata"]["name"])), source.get("status") or {}
+                status, current = reported.get(object_of(source)), source.get("status") or {}
                 if not status:
                     continue
                 updated = {**source, "status": {**status, **{key: value for key, value in current.items() if key in RECORDED}}}

@@ -20,7 +20,8 @@ from veil.node.parts.capability import Capability, CoreParts
 from veil.placement.reasons import NODE_LOST
 from veil.rollout.instance import new_instance
 from veil.rollout.names import instance_name
-from veil.types import LABEL_BORROWER, Obj, PeerId
+from veil.store.names import find_public
+from veil.types import ALIAS, LABEL_BORROWER, Obj, PeerId
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.objects import object_id
 from veil.wire.peers.lending import GUESTS, GuestList, GuestsQuestion, HostedGuest
@@ -100,13 +101,15 @@ class GuestListCapability(Capability):
 
     def _public_metadata(self, guest: HostedGuest) -> Obj:
         """Returns the workload's uid and labels. Those of a pool would hide a guest among pods, so only a true slot gets them."""
-        workload = self._state.store.find("Workload", guest.namespace, guest.workload)
+        workload = find_public(self._state.store, "Workload", guest.namespace, guest.alias or guest.workload)
         if workload is None or is_pool(workload) != guest.is_slot:
             return {}
         return {"uid": workload["metadata"]["uid"], "labels": workload["metadata"].get("labels", {})}
 
     def _as_object(self, peer: PeerId, guest: HostedGuest, borrower: str, published: Obj, *, before: Obj) -> Obj:
-        workload = {"metadata": published | {"namespace": guest.namespace, "name": guest.workload}}
+        workload = {
+            "metadata": published | {"namespace": guest.namespace, "name": guest.workload, "annotations": {ALIAS: guest.alias}}
+        }
         instance = new_instance(workload, guest.generation, guest.replica)
         instance["metadata"]["labels"][LABEL_BORROWER] = borrower
         status = plain_status(guest.status, before) | {

@@ -4,6 +4,7 @@ from msgspec.structs import replace
 
 from veil.manifest.kubernetes.task_pools import POOL
 from veil.node.instances.replicas import BoundTemplates
+from veil.node.instances.slot_rules import binding_of
 from veil.node.parts.capability import CoreParts
 from veil.placement.reasons import STARTING
 from veil.types import ReplicaKey
@@ -36,7 +37,8 @@ class HostedGuests:
         return [
             HostedGuest(
                 namespace=binding.namespace,
-                workload=binding.workload,
+                workload=binding.name,
+                alias=binding.alias or None,
                 generation=binding.generation,
                 replica=binding.replica,
                 status=self._placement.status_of(binding.key) or _STARTING,
@@ -57,11 +59,12 @@ class HostedGuests:
             if is_too_old or self._owns(key.object_id) or task.life != self._life(key.object_id):
                 continue
             finished += task.end is not None
-            report = slots.report(key)
+            report, binding = slots.report(key), binding_of(task.order, task.namespace)
             template = desired[key].spec if key in desired else {"containers": [{"name": name} for name in task.containers]}
             guest = HostedGuest(
                 namespace=task.namespace,
-                workload=task.order.workload,
+                workload=binding.name,
+                alias=binding.alias or None,
                 generation=key.generation,
                 replica=key.replica,
                 status=replace(report.status, message="") if report else _STARTING,

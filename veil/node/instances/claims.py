@@ -1,5 +1,6 @@
 """The node that runs a replica finds its claims on the chain: their directories, and whether a program may start on them."""
 
+import re
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass, field
@@ -8,13 +9,14 @@ from typing import Any
 from veil.agent.status import WAITING_FOR_CLAIM
 from veil.agent.volumes.data_directories import KeptData
 from veil.agent.volumes.directories import ClaimDirectory
-from veil.manifest.kubernetes.volume_claims import ONE_POD
+from veil.manifest.kubernetes.volume_claims import KIND, ONE_POD
 from veil.store.deleted_claims import deleted_claim, deleted_claims
 from veil.store.envelopes import envelope_of
 from veil.store.journal import Binding
 from veil.store.projection import Projection
 from veil.types import ReplicaKey
-from veil.wire.claims import address_in, claim_name, home_name
+from veil.wire.aliases import is_alias, public_name_in
+from veil.wire.claims import ClaimAddress, address_in, claim_name, home_name
 from veil.wire.objects import KINDS, Envelope, object_id
 from veil.wire.placement.rounds import InstanceStatus
 from veil.wire.steering import NOT_FETCHED, same_place
@@ -59,9 +61,11 @@ def find_claims(binding: Binding, template: Mapping[str, Any], projection: Proje
         claims.are_here = not is_held and (place in ("", NOT_FETCHED) or same_place(place, node.place))
     for volume, reference in _claim_volumes(template):
         if "name" in reference:
-            name, claim = str(reference["name"]), _named_claim(projection, binding.namespace, reference)
+            name, uid = public_name_in(binding.aliases, KIND, str(reference["name"])), str(reference.get("uid"))
+            claim = _named_claim(projection, binding.namespace, name, uid)
         elif workload is not None and workload.steering.by_claims:
-            name = claim_name(volume, binding.workload, binding.replica)
+            name = public_name_in(binding.aliases, KIND, claim_name(volume, binding.name, binding.replica))
+            uid = workload.uid.hex()
             claim = _own_claim(projection, workload, name, len(volume))
             claims.are_gone |= claim is None or not claim.steering.place(0)
         else:
@@ -71,6 +75,9 @@ def find_claims(binding: Binding, template: Mapping[str, Any], projection: Proje
         if claim is not None:
             claims.directories[volume] = ClaimDirectory(_path(claim, projection), node.opened_size(claim.steering.size))
             is_present = is_present and same_place(claim.steering.place(0), node.place) and not claim.steering.restoring
+        elif is_alias(name) and re.fullmatch("[0-9a-f]{32}", uid):  # the template alone does not name its directory
+            address = ClaimAddress(binding.namespace, name, bytes.fromhex(uid))
+            claims.directories[volume] = ClaimDirectory(address.path(projection.life(binding.object_id).line), 0)
         claims.are_here &= is_present
         claims.are_ending |= row is not None and row.deleting
     return claims
@@ -80,11 +87,11 @@ def _path(claim: Envelope, projection: Projection) -> str:
     return address_in(claim).path(projection.life(claim.object_id).line)
 
 
-def _named_claim(projection: Projection, namespace: str, reference: Mapping[str, Any]) -> Envelope | None:
+def _named_claim(projection: Projection, namespace: str, name: str, uid: str) -> Envelope | None:
     """Returns the claim that a template was sealed with, and no other of that name: a program may outlast its deletion."""
-    deleted = deleted_claim(projection, namespace, str(reference["name"]))
-    candidates = (_envelope(projection, _CLAIM, namespace, str(reference["name"])), deleted.envelope if deleted else None)
-    return next((claim for claim in candidates if claim is not None and claim.uid.hex() == reference.get("uid")), None)
+    deleted = deleted_claim(projection, namespace, name)
+    candidates = (_envelope(projection, _CLAIM, namespace, name), deleted.envelope if deleted else None)
+    return next((claim for claim in candidates if claim is not None and claim.uid.hex() == uid), None)
 
 
 def _own_claim(projection: Projection, workload: Envelope, name: str, volume_chars: int) -> Envelope | None:
@@ -125,7 +132,7 @@ def replicas_waiting_for_claims(
         volumes = dict(_claim_volumes(template))
         names = set()
         for volume, claim in volumes.items():
-            names.add(str(claim.get("name") or claim_name(volume, binding.workload, binding.replica)))
+            names.add(str(claim.get("name") or claim_name(volume, binding.name, binding.replica)))
             if claim.get(ONE_POD) and "name" in claim:
                 exclusive.add((binding.namespace, str(claim["name"])))
         for name in names:

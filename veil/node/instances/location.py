@@ -9,7 +9,7 @@ from veil.wire.objects import object_id
 def replica_of(instance: Obj) -> ReplicaKey:
     """Returns the key of the replica that the Instance stands for."""
     spec = instance["spec"]
-    workload = object_id(metadata_of(instance)["namespace"], spec["workload"])
+    workload = object_id(metadata_of(instance)["namespace"], spec.get("alias") or spec["workload"])
     return ReplicaKey(workload, Generation(spec["generation"]), int(spec["replica"]))
 
 

@@ -19,27 +19,22 @@ from veil.manifest.kubernetes.task_pools import is_task
 from veil.manifest.pod_labels import with_given_labels
 from veil.manifest.steering import has_data
 from veil.node.instances.claims import NOWHERE, LocalNode, find_claims, replicas_waiting_for_claims
+from veil.objects.names.containers import by_name
 from veil.placement.ports import WantedReplica
 from veil.placement.rules.ranking import shard_of
 from veil.placement.winner.fencing import Permit
 from veil.store.envelopes import envelope_of
 from veil.store.journal import Binding
+from veil.store.names import object_of
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
 from veil.types import Generation, Obj, ObjectId, ReplicaKey, Shard, metadata_of
 from veil.wire.codec import decode
-from veil.wire.objects import BODY_MAX_BYTES, KINDS, Body, Resources, object_id
+from veil.wire.objects import BODY_MAX_BYTES, KINDS, Body, Resources
 from veil.wire.steering import Steering
 
 Coordinates = Callable[[ObjectId], bool]
 """True if this node coordinates an object's shard right now."""
-
-
-def object_of(obj: dict[str, Any]) -> ObjectId:
-    """Returns the ID of a Workload, or of an Instance's Workload."""
-    metadata = metadata_of(obj)
-    name = metadata["name"] if obj["kind"] == "Workload" else obj["spec"]["workload"]
-    return object_id(metadata.get("namespace", ""), name)
 
 
 def instances_of(store: ObjectStore, workload: ObjectId) -> list[Obj]:
@@ -118,7 +113,10 @@ class BoundTemplates:
         before, self._cache, templates = self._cache, {}, []
         for binding in bindings:
             key = (binding.template, binding.resources, binding.workload, binding.replica)
-            self._cache[key] = before.get(key) or (template_of(binding, decode_body), decode_resources(binding.resources))
+            if key not in before:
+                template = template_of(binding, decode_body)
+                before[key] = template, by_name(decode_resources(binding.resources), template)
+            self._cache[key] = before[key]
             templates.append(self._cache[key])
         return templates
 
@@ -149,11 +147,14 @@ def desired_instances(
         claims = find_claims(binding, template, projection, node)
         key, row = binding.key, projection.object(KINDS["Workload"], binding.object_id)
         envelope = envelope_of(row) if row is not None and row.envelope else None
+        if binding.alias:
+            projection.names.learn(binding.object_id, binding.name)
         once = bool(template.get("once"))
         desired[key] = DesiredInstance(
             key=key,
             namespace=binding.namespace,
-            workload=binding.workload,
+            workload=binding.name,
+            aliases=binding.aliases,
             spec=template,
             resources=resources,
             uid=envelope.uid.hex() if envelope else "",
@@ -189,7 +190,7 @@ def template_of(binding: Binding, decode_body: Callable[[bytes], Body]) -> dict[
     """Returns the binding's template; empty if the owner published none, and the agent then says that it cannot be run."""
     try:
         spec = decode_body(binding.template).spec
-        own = with_given_labels(spec["template"], binding.workload, binding.key.replica)
+        own = with_given_labels(spec["template"], binding.name, binding.key.replica)
         template = by_digest(in_place(own, spec.get("objects") or {}), spec.get("images") or {})
     except (WireInvalid, KeyError, TypeError, ValueError, AttributeError) as error:
         log.warning("the template of %s/%s cannot be read: %s", binding.namespace, binding.workload, error)

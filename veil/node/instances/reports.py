@@ -27,7 +27,7 @@ from veil.node.instances.events import USUAL, InstanceEvents
 from veil.node.instances.holders import Holders
 from veil.node.instances.location import leaf_of, replica_of
 from veil.node.instances.permissions import LIKE_FULL, with_permissions
-from veil.node.instances.replicas import instances_of, object_of, placed_instances
+from veil.node.instances.replicas import instances_of, placed_instances
 from veil.node.view import NodeView
 from veil.objects.metadata.notes import with_pod_notes
 from veil.placement.holder import Holder
@@ -40,12 +40,13 @@ from veil.rollout.state import TERMINATING
 from veil.rollout.status import departed_status, withheld_status, workload_status
 from veil.rollout.surplus import surplus_of
 from veil.store.envelopes import envelope_of
+from veil.store.names import find_stored, object_of
 from veil.store.objects import ObjectStore, WatchEvent
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
 from veil.types import Clock, Digest, Generation, Obj, ObjectId, PeerId, ReplicaKey, rfc3339
 from veil.wire.merkle import leaf_hash
-from veil.wire.objects import KINDS, Envelope, object_id
+from veil.wire.objects import KINDS, Envelope
 from veil.wire.peers.containers import ContainerReport
 from veil.wire.peers.status import StatusDetails
 from veil.wire.placement.rounds import AnyBound, Bound, InstanceStatus
@@ -239,7 +240,7 @@ class InstanceReports:
 
     def _has_arrived(self, workload_id: ObjectId) -> bool:
         envelope = self._workload_envelope(workload_id)
-        return envelope is not None and self._store.find("Workload", envelope.namespace, envelope.name) is not None
+        return envelope is not None and find_stored(self._store, envelope) is not None
 
     def _show_early(self) -> None:
         """Shows the early reasons whose workloads have arrived, and forgets those that are older than a lease."""
@@ -447,7 +448,7 @@ class InstanceReports:
     def _drop_surplus(self, workload_id: ObjectId) -> None:
         """Drops unplaced replicas that higher numbers have replaced. The controller removes them without a report."""
         envelope = self._workload_envelope(workload_id)
-        if envelope is None or (workload := self._store.find("Workload", envelope.namespace, envelope.name)) is None:
+        if envelope is None or (workload := find_stored(self._store, envelope)) is None:
             return
         desired, instances = desired_of(workload), map(observed_of, instances_of(self._store, workload_id))
         alive = [
@@ -474,7 +475,8 @@ class InstanceReports:
         """Finds an Instance by its name; where the workload's envelope is gone already, by its workload's ID."""
         envelope = self._workload_envelope(workload_id)
         if envelope is not None:
-            name = instance_name(envelope.name, generation, replica)
+            workload = find_stored(self._store, envelope)
+            name = instance_name(workload["metadata"]["name"] if workload else envelope.name, generation, replica)
             return self._store.find("Instance", envelope.namespace, name)
         instances = instances_of(self._store, workload_id)
         return next(
@@ -485,7 +487,7 @@ class InstanceReports:
         envelope = self._workload_envelope(workload_id)
         if envelope is None:
             return None
-        workload = self._store.find("Workload", envelope.namespace, envelope.name)
+        workload = find_stored(self._store, envelope)
         return None if workload is None else new_instance(workload, generation, replica)
 
     def _on_store_event(self, event: WatchEvent) -> None:
@@ -501,9 +503,13 @@ class InstanceReports:
 
     def check_shown(self) -> bool:
         """Makes the workloads due whose kind of status has changed. Returns True if there are any."""
-        outdated = [key for key, inputs in self._status_inputs.items() if inputs[0] != self._status_kind(object_id(*key))]
+        outdated = [key for key, inputs in self._status_inputs.items() if inputs[0] != self._status_kind(self._id_of(key))]
         self._due.update(outdated)
         return bool(outdated)
+
+    def _id_of(self, workload: tuple[str, str]) -> ObjectId:
+        stored = self._store.find("Workload", *workload)
+        return object_of(stored) if stored is not None else self._projection.names.id_of("Workload", *workload)
 
     def _status_kind(self, workload_id: ObjectId) -> Literal["departed", "shown", "withheld"]:
         if owner_has_departed(self._projection, workload_id):
@@ -518,8 +524,11 @@ class InstanceReports:
         for key in sorted(self._due):
             if (workload := self._store.find("Workload", *key)) is None:
                 self._status_inputs.pop(key, None)
-                for orphan in [obj for obj in instances_of(self._store, object_id(*key)) if is_of_once(obj) and not is_task(obj)]:
-                    self.gone(object_id(*key), orphan["spec"]["generation"], orphan["spec"]["replica"])
+                for orphan in [
+                    obj for obj in instances_of(self._store, self._id_of(key)) if is_of_once(obj) and not is_task(obj)
+                ]:
+                    if orphan["spec"]["workload"] == key[1]:  # or it has moved from its alias to its name
+                        self.gone(*replica_of(orphan))
             if workload is None or is_task(workload) or self._refresh(workload):
                 self._due.discard(key)
 
@@ -528,7 +537,7 @@ class InstanceReports:
         key, now_s = _full_name(workload), self._clock.now_s()
         if is_bare(workload["spec"]):
             self._relabel(workload)
-        instances, kind = instances_of(self._store, object_id(*key)), self._status_kind(object_id(*key))
+        instances, kind = instances_of(self._store, object_of(workload)), self._status_kind(object_of(workload))
         settled = sum(settles_s(workload, obj) <= now_s for obj in instances)
         inputs, version = [kind, str(settled), *map(_version, instances)], _version(workload)
         if self._status_inputs.get(key) != [*inputs, version]:
@@ -540,7 +549,7 @@ class InstanceReports:
 
     def _relabel(self, pod: Obj) -> None:
         """Gives the Instance of a single Pod its present labels and notes, so that watches of pods report their change."""
-        for obj in instances_of(self._store, object_id(*_full_name(pod))):
+        for obj in instances_of(self._store, object_of(pod)):
             new = new_instance(pod, obj["spec"]["generation"], obj["spec"]["replica"])["metadata"]
             metadata = obj["metadata"] | {"labels": new["labels"]}
             if is_once(pod) and SINGLE_POD not in metadata.get("annotations", ()):  # it was made before the template was read

@@ -4,6 +4,8 @@ from collections.abc import Iterable
 from dataclasses import replace
 from functools import partial
 
+from msgspec import structs
+
 from veil.agent.plan.keys import DesiredInstance
 from veil.manifest.kubernetes.volume_claims import named_claims
 from veil.manifest.machine_needs import needs_of
@@ -12,7 +14,8 @@ from veil.manifest.sidecars import lasting
 from veil.node.instances.replicas import template_of
 from veil.store.journal import Binding
 from veil.types import Figures, Generation, Obj
-from veil.wire.codec import decode
+from veil.wire.aliases import aliases_in
+from veil.wire.codec import decode, encode
 from veil.wire.objects import Body, Resources, object_id
 from veil.wire.peers.tasks import TaskOrder
 
@@ -57,6 +60,12 @@ def binding_of(order: TaskOrder, namespace: str) -> Binding:
     )
 
 
+def without_secrets(order: TaskOrder) -> TaskOrder:
+    """Returns what a host keeps of a task that has ended: no template and no figures, but its name."""
+    aliases = dict(aliases_in(b"", order.resources))
+    return structs.replace(order, template=b"", resources=encode(Resources(containers={}, aliases=aliases)) if aliases else b"")
+
+
 class SlotTask:
     """Holds an order that its slot allows. Only its sender has validated it.
 
@@ -87,7 +96,8 @@ class SlotTask:
         return replace(
             slot,
             key=self._binding.key,
-            workload=self._binding.workload,
+            workload=self._binding.name,
+            aliases={**slot.aliases, **self._binding.aliases},
             spec=self.template,
             sealed_spec=None,
             resources=self.asked,

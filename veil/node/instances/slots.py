@@ -30,7 +30,7 @@ from veil.errors import StorageUnavailable, WireInvalid
 from veil.manifest.datasets import datasets_of
 from veil.manifest.kubernetes.task_pools import POOL
 from veil.manifest.runtime_class import selecting
-from veil.node.instances.slot_rules import SlotTask, binding_of, exceeded_resource
+from veil.node.instances.slot_rules import SlotTask, binding_of, exceeded_resource, without_secrets
 from veil.store.journal.tasks import HostedTasks
 from veil.types import Clock, ObjectId, PeerId, ReplicaKey
 from veil.wire.codec import decode, encode
@@ -137,7 +137,7 @@ class Slots:
         """Returns ``namespace/name`` of a task; empty for any other object."""
         for key, record in self.records.items():
             if key.object_id == task:
-                return f"{record.namespace}/{record.order.workload}"
+                return f"{record.namespace}/{binding_of(record.order, record.namespace).name}"
         return ""
 
     # the home nodes' side
@@ -300,7 +300,7 @@ class Slots:
         """On a full disk the agent keeps a finished task, and with it the knowledge that it has run."""
         ended = {}
         for key, end in self._ends.items():
-            order = structs.replace(self.records[key].order, template=b"", resources=b"")
+            order = without_secrets(self.records[key].order)
             ended[key] = structs.replace(self.records[key], order=order, end=end, log_bytes=self._agent.kept_logs.size_bytes(key))
         try:
             if ended:

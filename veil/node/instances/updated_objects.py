@@ -26,6 +26,7 @@ from veil.store.journal import Binding
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
 from veil.types import Clock, NamespaceId, Obj, ObjectId, ReplicaKey
+from veil.wire.aliases import public_name_in
 from veil.wire.codec import decode
 from veil.wire.objects import BODY_MAX_BYTES, KINDS, Body, object_id
 
@@ -93,7 +94,7 @@ class UpdatedObjects:
         workload = self._projection.object(KINDS["Workload"], binding.object_id)
         has_read = workload is not None and workload.generation >= binding.generation
         for reference, sealed in replica.sealed.items():
-            row_key = KINDS[reference.kind], object_id(binding.namespace, reference.name)
+            row_key = _row_key(binding, reference)
             row, update = self._projection.object(*row_key), self._read(self._file_name(*row_key))
             if update is not None and update.generation > sealed:
                 changes[reference] = update
@@ -144,9 +145,7 @@ class UpdatedObjects:
         """Forgets the values that no replica here names."""
         named = set()
         for replica in self._replicas.values():
-            named |= {
-                self._file_name(KINDS[kind], object_id(replica.binding.namespace, name)) for kind, name, _ in replica.sealed
-            }
+            named |= {self._file_name(*_row_key(replica.binding, reference)) for reference in replica.sealed}
         self._updates = {name: update for name, update in self._updates.items() if name in named}
         for path in self._folder.glob("[0-9]*") if self._is_known else ():
             if path.name not in named:
@@ -186,3 +185,7 @@ def _template_with(binding: Binding, changes: dict[ObjectReference, _Update | No
     for reference, update in changes.items():
         objects.setdefault(reference.kind, {})[reference.name] = update.values if update is not None else {}
     return template_of(binding, lambda _: Body(spec={**spec, "objects": objects}))
+
+
+def _row_key(binding: Binding, reference: ObjectReference) -> tuple[int, ObjectId]:
+    return KINDS[reference.kind], object_id(binding.namespace, public_name_in(binding.aliases, reference.kind, reference.name))

@@ -116,7 +116,7 @@ class LendingDesk:
         notice = self._guests.book.notices[binding.key.text]
         return {
             "namespace": binding.namespace,
-            "name": instance_name(binding.workload, binding.generation, binding.replica),
+            "name": instance_name(binding.name, binding.generation, binding.replica),
             "organisation": self._guests.name_of(self._guests.organisation(binding.object_id)),
             "reason": notice.cause.value,
             "message": WORDS[notice.cause],

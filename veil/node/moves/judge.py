@@ -17,13 +17,14 @@ from veil.manifest.validation.validate import validate
 from veil.manifest.values.conditions import conditions_of, new_condition
 from veil.manifest.values.located import Located
 from veil.node.instances.location import replica_of
-from veil.node.instances.replicas import instances_of, object_of
+from veil.node.instances.replicas import instances_of
 from veil.node.parts.capability import CoreParts
 from veil.objects import revisions
 from veil.rollout.disruptions import BudgetCount, CountedPod, budget_spares, count_budget, strategy_spares
 from veil.rollout.instance import desired_of, observed_of, settled
 from veil.rollout.state import RUNNING
 from veil.store.envelopes import envelope_of
+from veil.store.names import object_of
 from veil.store.projection import Projection
 from veil.types import Generation, NamespaceId, Obj, ObjectId, PeerId, ReplicaKey, namespace_of, rfc3339
 from veil.wire import compatibility
@@ -33,10 +34,10 @@ from veil.wire.placement.moves import MoveVerdict, TurnsAnswer, TurnsQuestion
 from veil.wire.placement.rounds import Leaf
 
 
-def anchored_budgets(projection: Projection, namespace: NamespaceId) -> dict[str, Generation]:
-    """Returns the generation of each budget of the namespace, by name. Every node sees these."""
+def anchored_budgets(projection: Projection, namespace: NamespaceId) -> dict[ObjectId, Generation]:
+    """Returns the generation of each budget of the namespace. Every node sees these."""
     rows = (row for row in projection.objects(KINDS[KIND]) if namespace_of(row.object_id) == namespace and not row.deleting)
-    return {envelope.name: row.generation for row in rows if (envelope := envelope_of(row)) is not None}
+    return {row.object_id: row.generation for row in rows if envelope_of(row) is not None}
 
 
 class TurnJudge:
@@ -94,7 +95,7 @@ class TurnJudge:
     def _budgets(self, namespace: str) -> list[Obj] | None:
         """Returns the specs; None while the chain has a budget that this node cannot read."""
         budgets = list(filter(_is_valid, self._store.list(KIND, namespace)))
-        read = {budget["metadata"]["name"]: budget["metadata"]["generation"] for budget in budgets if not is_unshared(budget)}
+        read = {object_of(budget): budget["metadata"]["generation"] for budget in budgets if not is_unshared(budget)}
         is_complete = anchored_budgets(self._state.projection, namespace_id(namespace)).items() <= read.items()
         return [budget["spec"] for budget in budgets] if is_complete else None
 

@@ -20,6 +20,7 @@ from veil.node.parts.foundation import Foundation
 from veil.node.parts.viewpoint import Viewpoint
 from veil.node.view import NodeView
 from veil.objects.contents import Contents
+from veil.objects.names.keys import NameKeys
 from veil.objects.reader import ChainReader
 from veil.placement.settings import PRESETS
 from veil.store.objects import ObjectStore
@@ -45,6 +46,7 @@ class ClusterState:
     reports: InstanceReports
     follower: ChainFollower
     contents: Contents
+    name_keys: NameKeys
     reader: ChainReader
 
 
@@ -102,5 +104,6 @@ def make_cluster_state(base: Foundation, circles: Circles) -> ClusterState:
         reports=reports,
         follower=ChainFollower(chain, projection, base.clock, events.note_block),
         contents=contents,
+        name_keys=NameKeys(directory, base.identity, mesh, projection, partial(circles.wake, Duty.OBJECTS)),
         reader=ChainReader(store, projection, contents, mesh),
     )

@@ -60,6 +60,7 @@ def make_protocols(base: Foundation, state: ClusterState, work: Execution, circl
             on_keys=partial(circles.wake, Duty.OBJECTS),
         ),
         auditing=Auditing(
+            name_of=state.projection.names.name_of,
             local=placement.local,
             access=access,
             mesh=mesh,

@@ -139,6 +139,7 @@ def _writer(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execut
         objects=channel,
         lookups=WriterLookups(
             acting=state.acting,
+            name_keys=state.name_keys,
             keys=lambda: sealing_keys(keys.epochs.parts),
             concerned=work.placement.coordinators_of,
             builds=builds_of,

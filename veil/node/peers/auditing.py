@@ -29,7 +29,7 @@ from veil.store.transcripts import Role, Transcripts
 from veil.types import SHARDS, Digest, Obj, ObjectId, PeerId, RoundId, Shard, namespace_of
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.merkle import leaf_hash, proof_of, root_of
-from veil.wire.objects import KINDS
+from veil.wire.objects import KINDS, Envelope
 from veil.wire.peers.audits import (
     AuditAnswer,
     AuditQuestion,
@@ -65,10 +65,12 @@ class Auditing:
         transcripts: Transcripts,
         bindings: Callable[[], list[Binding]],
         verify: Verify | None = None,
+        name_of: Callable[[Envelope], str] = lambda envelope: envelope.name,
     ) -> None:
         self._local = local
         self._access = access
         self._verify = verify
+        self._name_of = name_of
         self._mesh = mesh
         self._transcripts = transcripts
         self._bindings = bindings
@@ -293,7 +295,7 @@ class Auditing:
             row = self._local.view.object(KINDS["Workload"], ObjectId(bound.leaf.object_id))
             envelope = envelope_of(row) if row is not None else None
             document |= {
-                "workload": f"{envelope.namespace}/{envelope.name}" if envelope is not None else bound.leaf.object_id.hex(),
+                "workload": f"{envelope.namespace}/{self._name_of(envelope)}" if envelope else bound.leaf.object_id.hex(),
                 "replica": bound.leaf.replica,
                 "checked": bound.leaf.checked,
                 "round": bound.leaf.round.hex(),

@@ -14,12 +14,12 @@ from veil.manifest.network.service_faults import ServiceFault, fault_of
 from veil.manifest.network.services import Listed, NameTable, WorkloadPorts, opens_unlisted
 from veil.manifest.network.sorted_table import SortedTable
 from veil.node.instances.holders import Holders
-from veil.node.instances.replicas import object_of
 from veil.node.peers.standby_names import with_replicas
 from veil.store.ahead import Key
+from veil.store.names import object_of
 from veil.store.objects import ObjectStore, WatchEvent
 from veil.store.projection import Projection
-from veil.types import Clock, NamespaceId, Obj, ObjectId, PeerId, namespace_of
+from veil.types import Clock, NamespaceId, Obj, ObjectId, PeerId, namespace_of, public_name
 from veil.wire.codec import decode, encode
 from veil.wire.network_policies import EncodedPolicies, NamespacePolicies
 from veil.wire.objects import KINDS, namespace_id, object_id
@@ -29,6 +29,7 @@ from veil.wire.peers.services import (
     SERVICE_PORTS_MAX,
     SERVICE_WORKLOADS_MAX,
     SERVICES_MAX,
+    AliasedWorkload,
     HeadlessWorkload,
     NamedService,
     PortName,
@@ -92,7 +93,9 @@ class _NamespaceCache:
             if not self.names_of[workload_id]:
                 del self.names_of[workload_id]
         if name in self.table.names:
-            self.workloads_of[name] = [object_id(self.name, backend.workload) for backend in self.table.names[name].workloads]
+            self.workloads_of[name] = [
+                object_of(self.table.workloads[backend.workload]) for backend in self.table.names[name].workloads
+            ]
             for workload_id in self.workloads_of[name]:
                 self.names_of.setdefault(workload_id, set()).add(name)
 
@@ -179,7 +182,7 @@ class KnownNames:
             if (name in cache.unready) != (listed is not None and listed.unready):
                 cache.unready ^= {name}
                 cache.standby = None
-            service = None if listed is None else self._service(cache.name, listed)
+            service = None if listed is None else self._service(cache.table, listed)
             if cache.encoded.put(name, None if service is None else encode(service)):
                 cache.services.put(name, service)
                 cache.answer = None
@@ -205,20 +208,23 @@ class KnownNames:
             cache.standby = answer, encode(with_replicas(names, cache.name, ()))
         return cache.standby[1]
 
-    def _service(self, namespace: str, listed: Listed) -> NamedService:
+    def _service(self, table: NameTable, listed: Listed) -> NamedService:
         return NamedService(
             name=listed.name,
             ports=listed.ports[:SERVICE_PORTS_MAX],
             udp_ports=listed.udp_ports[:SERVICE_PORTS_MAX],
             named=tuple(PortName(name=port.name, protocol=port.protocol, port=port.port) for port in listed.called[:NAMED_MAX]),
             workloads=tuple(
-                self._workload(namespace, backend, listed.unready) for backend in listed.workloads[:SERVICE_WORKLOADS_MAX]
+                self._workload(table.workloads[backend.workload], backend, listed.unready)
+                for backend in listed.workloads[:SERVICE_WORKLOADS_MAX]
             ),
         )
 
-    def _workload(self, namespace: str, backend: WorkloadPorts, unready: bool) -> ServiceWorkload:
-        ready = self.ready(object_id(namespace, backend.workload), unready)
-        fields = backend.workload, backend.targets[:SERVICE_PORTS_MAX], backend.udp_targets[:SERVICE_PORTS_MAX], ready
+    def _workload(self, workload: Obj, backend: WorkloadPorts, unready: bool) -> ServiceWorkload:
+        ready, name = self.ready(object_of(workload), unready), public_name(workload)
+        fields = name, backend.targets[:SERVICE_PORTS_MAX], backend.udp_targets[:SERVICE_PORTS_MAX], ready
+        if name != backend.workload:
+            return AliasedWorkload(*fields, backend.hostname, backend.is_headless, backend.workload)
         return HeadlessWorkload(*fields, backend.hostname) if backend.is_headless else ServiceWorkload(*fields)
 
     def find(self, namespace: NamespaceId, name: str) -> Listed | None:
@@ -278,21 +284,28 @@ class KnownNames:
     def _read_policies(self, namespace: NamespaceId, cache: _NamespaceCache, objects: _Changes) -> EncodedPolicies | None:
         """A NetworkPolicy that is on the chain and not here yet counts as one that cannot be read."""
         policies = objects["NetworkPolicy"]
-        cache.policy_ids.difference_update(object_id(cache.name, name) for name in policies)
-        cache.policy_ids.update(object_id(cache.name, name) for name, policy in policies.items() if policy is not None)
+        cache.policy_ids.difference_update(self._projection.names.id_of("NetworkPolicy", cache.name, name) for name in policies)
+        cache.policy_ids.update(object_of(policy) for policy in policies.values() if policy is not None)
         unread = len(self._policies_on_chain(namespace) - cache.policy_ids)
         if not cache.policy_ids and not unread:
             cache.policy_table = None
             return None
         if cache.policy_table is None:
             cache.policy_table = PolicyTable(cache.name, partial(self._runners, cache.name))
-            return cache.policy_table.update(self._objects("Workload", namespace), policies, unread=unread)
+            everything = self._by_public_name(cache.name, self._objects("Workload", namespace))
+            return cache.policy_table.update(everything, policies, unread=unread)
         by_id = self._store.grouped("Workload", object_of)
-        workloads = dict(objects["Workload"])
+        workloads = self._by_public_name(cache.name, objects["Workload"])
         for workload_id in cache.changed_workloads:
             for workload in by_id.of(workload_id):
-                workloads[str(workload["metadata"]["name"])] = self._unless_idle_task(workload)
+                workloads[public_name(workload)] = self._unless_idle_task(workload)
         return cache.policy_table.update(workloads, policies, unread=unread)
+
+    def _by_public_name(self, namespace: str, workloads: Mapping[str, Obj | None]) -> dict[str, Obj | None]:
+        """Policies list all workloads of the namespace for its hosts, so they go by what the chain calls them."""
+        alias_of = partial(self._projection.names.public_name, "Workload", namespace)
+        deleted = dict.fromkeys(alias_of(name) for name, workload in workloads.items() if workload is None)
+        return deleted | {public_name(workload): workload for workload in workloads.values() if workload is not None}
 
     def _runners(self, namespace: str, workload: str) -> tuple[PeerId, ...]:
         """Returns the nodes that hold a workload's replicas."""

@@ -11,7 +11,6 @@ from veil.node.view import NodeView
 from veil.placement.coordinator.notes import RoundSummary
 from veil.types import Obj, ObjectId, PeerId, namespace_of, rfc3339
 from veil.wire.codec import decode, encode
-from veil.wire.objects import object_id
 from veil.wire.peers.round_notes import NOTES_MAX, RoundNote, RoundsAnswer, RoundsQuestion
 
 log = logging.getLogger(__name__)
@@ -48,7 +47,7 @@ class MeshRounds:
 
         The rounds of a coordinator that does not answer, or has restarted, are missing.
         """
-        workload_id = object_id(namespace, workload)
+        workload_id = self._view.workload_id(namespace, workload)
         others = [peer for peer in self._coordinators(workload_id) if peer != self._identity.peer_id]
         answers = await asyncio.gather(*(self._ask(peer, workload_id) for peer in others))
         notes = [(self._identity.peer_id, note) for note in self._own_notes(workload_id)]

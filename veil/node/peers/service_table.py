@@ -13,13 +13,13 @@ from veil.services.differences import differences
 from veil.services.state import Replica, Service, ServiceBackend
 from veil.types import LABEL_WORKLOAD, Obj, PeerId
 from veil.wire.objects import object_id
-from veil.wire.peers.services import HeadlessWorkload, NamedService
+from veil.wire.peers.services import AliasedWorkload, HeadlessWorkload, NamedService
 
 
 class ServiceTable:
     """Holds the services of one namespace. Until the first answer, these are the ``remembered`` ones of the node's last run.
 
-    ``spec_of`` returns the spec of a Workload by its name, and an empty one if there is none.
+    ``spec_of`` returns the spec of a Workload by what the chain calls it, and an empty one if there is none.
     """
 
     def __init__(self, namespace: str, spec_of: Callable[[str], Obj], remembered: Iterable[Service]) -> None:
@@ -112,8 +112,11 @@ class ServiceTable:
                     udp_targets=workload.udp_targets,
                     ready=tuple(Replica(ready.peer, ready.generation, ready.replica) for ready in workload.ready),
                     ranks=self._ranks.get((service.name, workload.name), 0),
-                    is_headless=isinstance(workload, HeadlessWorkload),
-                    hostname=workload.hostname if isinstance(workload, HeadlessWorkload) else None,
+                    is_headless=workload.is_headless
+                    if isinstance(workload, AliasedWorkload)
+                    else isinstance(workload, HeadlessWorkload),
+                    hostname=workload.hostname if isinstance(workload, HeadlessWorkload | AliasedWorkload) else None,
+                    hidden_name=workload.called if isinstance(workload, AliasedWorkload) else "",
                 )
                 for workload in service.workloads
             ),

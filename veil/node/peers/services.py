@@ -32,11 +32,12 @@ from veil.services.pod_addresses import block_at
 from veil.services.state import DIALS_OUT, Space
 from veil.services.supervisor import CarrierSupervisor
 from veil.services.tickets import expiry_s, give
+from veil.store.names import find_public
 from veil.store.objects import ObjectStore, WatchEvent
-from veil.types import NamespaceId, Obj, PeerId, namespace_of, rfc3339
+from veil.types import NamespaceId, Obj, PeerId, namespace_of, public_name, rfc3339
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.network_policies import CLOSED
-from veil.wire.objects import KINDS, namespace_id, object_id
+from veil.wire.objects import KINDS, namespace_id
 from veil.wire.peers.patches import patched
 from veil.wire.peers.services import NamedService, PreparedAnswer, ServicesAnswer, ServicesPatch, ServicesQuestion, encoded_patch
 from veil.wire.signed import Signed
@@ -143,7 +144,7 @@ class ServiceDirectory:
         namespace, name = _full_name(event.object)
         self._due.add((namespace, name))
         if event.object["kind"] == "Workload" and namespace in self._tables and not event.is_of_status:
-            self._tables[namespace].note_written(name)
+            self._tables[namespace].note_written(public_name(event.object))
 
     @property
     def waits(self) -> bool:
@@ -255,9 +256,8 @@ class ServiceDirectory:
             obj["kind"] == "Workload" and is_to_end(obj.get("spec") or {})
         ):
             return None
-        ready = sum(
-            len(self._names.ready(object_id(namespace, backend.workload), listed.unready)) for backend in listed.workloads
-        )
+        behind = (self._projection.names.id_of("Workload", namespace, backend.workload) for backend in listed.workloads)
+        ready = sum(len(self._names.ready(workload_id, listed.unready)) for workload_id in behind)
         return name_conditions.name_condition(
             name, ready, self._names.fault(space_id, name) if obj["kind"] == "Service" else None
         )
@@ -267,9 +267,9 @@ class ServiceDirectory:
         services = {}
         for obj in self._store.grouped("Service", _is_exposed).of(True):
             namespace, name = _full_name(obj)
-            service_id = object_id(namespace, name)
-            is_home = self._identity.peer_id in self._projection.namespace(namespace_of(service_id)).homes
-            if is_home and self._access.is_own(self._identity.peer_id, namespace_of(service_id)):
+            space_id = namespace_id(namespace)
+            is_home = self._identity.peer_id in self._projection.namespace(space_id).homes
+            if is_home and self._access.is_own(self._identity.peer_id, space_id):
                 services[namespace, name] = obj
         return services
 
@@ -366,7 +366,7 @@ class ServiceDirectory:
         assert self._carrier is not None
         return ServiceTable(
             name,
-            lambda workload: (self._store.find("Workload", name, workload) or {}).get("spec") or {},
+            lambda workload: (find_public(self._store, "Workload", name, workload) or {}).get("spec") or {},
             (service for service in self._carrier.services if service.namespace == name),
         )
 

@@ -17,7 +17,7 @@ from veil.mesh.ports import Mesh
 from veil.node.instances.location import locate_instance  # noqa: TID251 - asking gives that node nothing, and viewers ask too
 from veil.types import Generation, Obj, ObjectId, PeerId, ReplicaKey, namespace_of
 from veil.wire.codec import decode, encode
-from veil.wire.objects import object_id
+from veil.wire.objects import namespace_id
 from veil.wire.peers.use import (
     CONTAINERS_MAX,
     OBJECTS_MAX,
@@ -50,8 +50,7 @@ class MeshUse:
 
     def is_own(self, instance: Obj) -> bool:
         """True if the Instance's namespace belongs to this node's operator."""
-        workload_id = object_id(instance["metadata"]["namespace"], str(instance["spec"].get("workload", "")))
-        return self._access.is_own(self._identity.peer_id, namespace_of(workload_id))
+        return self._access.is_own(self._identity.peer_id, namespace_id(instance["metadata"]["namespace"]))
 
     async def used(self, instances: Sequence[Obj]) -> dict[tuple[str, str], InstanceUse]:
         """Returns what the Instances use, by namespace and name.

@@ -6,7 +6,6 @@ from itertools import chain
 
 from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import VeilError
-from veil.node.instances.replicas import object_of
 from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts
 from veil.node.place_pools.plan import WaitingWorkload, pools_of
@@ -14,6 +13,7 @@ from veil.node.place_pools.pool import PlacePool, PoolHost, delete_pool
 from veil.placement.log.takeovers import POOL_MAX_S, are_allowed
 from veil.placement.rules.eligibility import WORKLOAD, find_workload
 from veil.store.envelopes import envelope_of
+from veil.store.names import object_of
 from veil.store.objects import WatchEvent
 from veil.types import Generation, ObjectId, ReplicaKey
 from veil.wire.placement.rounds import InstanceStatus

@@ -15,7 +15,7 @@ from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
 from veil.types import Obj
 from veil.wire.claims import ClaimAddress, address_at
-from veil.wire.objects import KINDS
+from veil.wire.objects import KINDS, namespace_id
 
 _IDLE = ("Pending", "Succeeded", "Failed")
 """No program of an Instance runs in these phases. An Instance without a reported phase may have one."""
@@ -40,6 +40,8 @@ class ClaimEndings:
         await reconcile_each(claims, lambda claim: self._reconcile(claim, users[id(claim)]), for_what="its end")
 
     async def _reconcile(self, claim: Obj, users: list[Obj]) -> None:
+        if self._projection.names.lacks_key(namespace_id(claim["metadata"]["namespace"])):
+            return  # this node could not tell which workloads use it
         if is_terminating(claim):
             if not any(map(_has_program, users)):
                 await self._writer.release(claim)
@@ -61,7 +63,7 @@ class ClaimEndings:
 
         The chain decides, because the store may not show an object yet.
         """
-        key = KINDS["Workload"], owner.owner_id
+        key = KINDS["Workload"], self._projection.names.id_of("Workload", owner.namespace, owner.owner)
         row, deleted = self._projection.object(*key), self._projection.deleted().get(key)
         if row is None or ((present := envelope_of(row)) is not None and present.uid != owner.uid):
             last = envelope_of(deleted) if deleted is not None else None

@@ -30,11 +30,12 @@ from veil.objects.claims.views import blocking_claim
 from veil.objects.claims.writer import ClaimWriter
 from veil.rollout.instance import desired_of, observed_of
 from veil.store.envelopes import envelope_of
+from veil.store.names import object_of
 from veil.store.objects import ObjectStore
 from veil.store.organisations import is_among, organisations_for
 from veil.store.projection import Projection
-from veil.types import Obj, metadata_of
-from veil.wire.objects import KINDS, object_id
+from veil.types import Obj
+from veil.wire.objects import KINDS
 from veil.wire.steering import APART, is_at
 
 
@@ -95,8 +96,7 @@ class ClaimPlaces:
 
     def _may_run(self, workload: Obj, place: str) -> bool:
         """True if the workload's organisations include the node at ``place``, which would get the key to the claim's backups."""
-        metadata = metadata_of(workload)
-        row = self._projection.object(KINDS["Workload"], object_id(metadata["namespace"], metadata["name"]))
+        row = self._projection.object(KINDS["Workload"], object_of(workload))
         envelope = envelope_of(row) if row is not None and place else None
         if envelope is None or not (named := organisations_for(self._projection, envelope)):
             return envelope is not None

@@ -9,15 +9,16 @@ that a replica waits for it and says why.
 from collections.abc import Awaitable, Callable
 
 from veil.identity import parse_peer_id
-from veil.node.instances.replicas import instances_of, object_of
+from veil.node.instances.replicas import instances_of
 from veil.node.records.batch import reconcile_each
 from veil.objects.canonical import Admitted
 from veil.placement.ports import ClusterView
 from veil.placement.rules.eligibility import find_workload, selected_nodes
 from veil.rollout.instance import desired_of, observed_of
+from veil.store.names import object_of
 from veil.store.objects import ObjectStore
 from veil.types import Obj, PeerId
-from veil.wire.objects import REPLICAS_MAX, object_id
+from veil.wire.objects import REPLICAS_MAX
 
 
 class ReplicaCounts:
@@ -48,7 +49,7 @@ class ReplicaCounts:
 
     def _count(self, workload: Obj) -> int | None:
         """Returns the number of replicas; None while the chain has no such workload here."""
-        on_chain = find_workload(self._view, object_id(workload["metadata"]["namespace"], workload["metadata"]["name"]))
+        on_chain = find_workload(self._view, object_of(workload))
         return (
             None
             if on_chain is None

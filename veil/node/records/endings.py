@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable
 from veil.manifest.ending import RECORD, WorkOutcome, ended, is_to_end
 from veil.manifest.kubernetes.once import is_once
 from veil.manifest.kubernetes.task_pools import is_task
-from veil.node.instances.replicas import instances_of, object_of
+from veil.node.instances.replicas import instances_of
 from veil.node.records.batch import reconcile_each
 from veil.objects.canonical import Admitted
 from veil.objects.metadata.finalizers import finalizers_of
@@ -19,6 +19,7 @@ from veil.rollout.instance import desired_of
 from veil.rollout.runs import LABEL_CRONJOB, run_name, run_of
 from veil.rollout.trial_limits import TRIAL_LIFE_MAX_S
 from veil.rollout.work import result
+from veil.store.names import object_of
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj, metadata_of
 

@@ -26,9 +26,9 @@ from veil.placement.ports import ClusterView
 from veil.placement.reasons import HOURLY_LIMIT
 from veil.placement.rules.company import strangers_of
 from veil.placement.rules.eligibility import eligible_nodes, find_workload
+from veil.store.names import object_of
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj, rfc3339
-from veil.wire.objects import object_id
 from veil.wire.peers.use import InstanceUse
 
 log = logging.getLogger(__name__)
@@ -160,7 +160,7 @@ class Autoscalers:
 
     def _limits_on(self, workload: Obj) -> tuple[bool, bool]:
         """Returns whether the workload may run on nodes to which the hourly limit applies, and whether on others."""
-        workload_id = object_id(workload["metadata"]["namespace"], workload["metadata"]["name"])
+        workload_id = object_of(workload)
         on_chain = find_workload(self._view, workload_id)
         if on_chain is None or not self._view.policy().replicas_per_hour:
             return False, True

@@ -18,11 +18,12 @@ from veil.identity import peer_id_text
 from veil.manifest.autoscalers import KIND
 from veil.mesh.ports import Mesh, PeerState
 from veil.node.instances.events import InstanceEvents
+from veil.store.names import object_of
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj, PeerId, metadata_of, namespace_of
 from veil.wire import compatibility
 from veil.wire.codec import decode, encode
-from veil.wire.objects import namespace_id, object_id
+from veil.wire.objects import namespace_id
 from veil.wire.peers.autoscalers import (
     AUTOSCALER_STATUS_MAX_BYTES,
     AUTOSCALERS_MAX,
@@ -111,7 +112,7 @@ class AutoscalerStatuses:
             log.info("%s does not report the status of the autoscalers in %s: %s", peer_id_text(peer)[-8:], namespace, error)
             return
         for autoscaler in self._store.list(KIND, namespace):
-            status, current = reported.get(object_id(namespace, autoscaler["metadata"]["name"])), autoscaler.get("status") or {}
+            status, current = reported.get(object_of(autoscaler)), autoscaler.get("status") or {}
             if not status or status == current:
                 continue
             if any("status" in error.absolute_path for error in schema_errors({**autoscaler, "status": status}, KIND)):
@@ -127,7 +128,7 @@ class AutoscalerStatuses:
         self._access.check(AUTOSCALERS, sender, wanted)
         statuses = []
         for autoscaler in self._store.list(KIND):
-            autoscaler_id = object_id(autoscaler["metadata"]["namespace"], autoscaler["metadata"]["name"])
+            autoscaler_id = object_of(autoscaler)
             if (
                 namespace_of(autoscaler_id) == wanted
                 and len(status := msgspec.json.encode(autoscaler.get("status") or {})) <= AUTOSCALER_STATUS_MAX_BYTES

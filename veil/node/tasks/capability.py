@@ -44,6 +44,7 @@ class TasksCapability(Capability):
             acts=self._acts,
             has_pools=lambda: TASK_POOLS.is_in(state.view.policy().least_version),
             namespace_uid=self._namespace_uid,
+            public_name=partial(node.state.projection.names.public_name, "Workload"),
             images=partial(home_images, base.settings.directory, state.viewpoint),
             on_run=state.reports.note_task,
             wake=partial(node.circles.wake, _SCHEDULING),

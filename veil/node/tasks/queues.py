@@ -20,8 +20,8 @@ from veil.node.tasks.records import TaskRecords, name_of, task_of
 from veil.node.tasks.runs import as_assigned, as_waiting, contents_for
 from veil.rollout.instance import desired_of, observed_of
 from veil.store.groups import Name
+from veil.store.names import object_of
 from veil.types import Clock, Figures, Obj, Random
-from veil.wire.objects import object_id
 from veil.wire.peers.tasks import TASKS_PER_SLOT_MAX
 
 log = logging.getLogger(__name__)
@@ -64,7 +64,7 @@ class TaskQueues:
         """Returns the slots of the pool's present template that are on their nodes, by their numbers."""
         generation = desired_of(pool).generation
         slots = {}
-        for instance in filter(leaf_of, instances_of(self._store, object_id(*name_of(pool)))):
+        for instance in filter(leaf_of, instances_of(self._store, object_of(pool))):
             observed = observed_of(instance)
             if observed.generation == generation and observed.phase == "Running":
                 slots[observed.replica] = instance

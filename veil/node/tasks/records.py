@@ -3,12 +3,10 @@
 from collections.abc import Callable, Sequence
 
 from veil.manifest.kubernetes.task_pools import POOL, is_task
-from veil.node.instances.replicas import instances_of
 from veil.store.groups import Name
 from veil.store.journal.tasks import TaskObjects
 from veil.store.objects import ObjectStore, WatchEvent
 from veil.types import Obj
-from veil.wire.objects import object_id
 
 
 def name_of(obj: Obj) -> Name:
@@ -50,7 +48,7 @@ class TaskRecords:
         return workload if workload is not None and is_task(workload) else None
 
     def instances(self, name: Name) -> list[Obj]:
-        return [obj for obj in instances_of(self.store, object_id(*name)) if is_task(obj)]
+        return self.store.grouped("Instance", _task_of).of(name)
 
     def write(self, put: Sequence[Obj], removed: Sequence[Obj] = ()) -> None:
         """Removes objects, and then stores others. New ones bring their uid and their time."""
@@ -104,3 +102,7 @@ class TaskRecords:
 
 def _unversioned(obj: Obj) -> Obj:
     return obj | {"metadata": obj["metadata"] | {"resourceVersion": ""}}
+
+
+def _task_of(instance: Obj) -> tuple[str, str] | None:
+    return (instance["metadata"]["namespace"], instance["spec"]["workload"]) if is_task(instance) else None

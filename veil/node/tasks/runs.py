@@ -18,7 +18,7 @@ from veil.placement.reasons import PLACING
 from veil.rollout.instance import desired_of, new_instance
 from veil.rollout.pod_identity import is_of_once
 from veil.store.objects import ObjectStore
-from veil.types import Obj, Random, rfc3339
+from veil.types import Obj, Random, public_name, rfc3339
 from veil.wire.codec import encode
 from veil.wire.objects import BODY_MAX_BYTES, Body, Resources
 from veil.wire.peers.tasks import TaskOrder, TaskReport
@@ -96,14 +96,15 @@ def order_of(slot: Holder, run: Obj, task: Obj, store: ObjectStore, images: dict
     )
     if len(body) > BODY_MAX_BYTES:
         raise LimitExceeded(f"with its ConfigMaps and Secrets it takes {len(body)} bytes, BODY_MAX_BYTES is {BODY_MAX_BYTES}")
+    aliases = {f"Workload/{run['spec']['workload']}": public_name(run)} if "alias" in run["spec"] else {}
     return TaskOrder(
         ticket=ticket_of(run),
         slot=hash_of(slot.bound.leaf),
-        workload=run["spec"]["workload"],
+        workload=public_name(run),
         generation=run["spec"]["generation"],
         replica=run["spec"]["replica"],
         template=body,
-        resources=encode(Resources(containers=resources.containers, written=resources.written)),
+        resources=encode(Resources(containers=resources.containers, written=resources.written, aliases=aliases)),
     )
 
 

@@ -41,6 +41,8 @@ class TaskHome:
     lease_s: float = LAN.lease_s
     images: Callable[[str, Obj], dict[str, str]] = lambda namespace, template: {}
     """Returns the digests of a template's images that were loaded here for its namespace."""
+    public_name: Callable[[str, str], str] = lambda namespace, name: name
+    """Returns what other nodes call a workload."""
 
 
 class TaskScheduler:

@@ -18,7 +18,7 @@ from veil.objects.metadata.finalizers import client_finalizers, deletion_grace_s
 from veil.objects.metadata.notes import ObjectNotes, notes_of, with_notes
 from veil.rollout.instance import desired_of
 from veil.rollout.names import RUNS_ON, TEMPLATE_GENERATION
-from veil.types import Obj, rfc3339
+from veil.types import ALIAS, Obj, rfc3339
 from veil.wire.codec import sha256
 from veil.wire.compatibility import TASK_POOLS, ReleaseFeature
 from veil.wire.peers.tasks import GENERATIONS
@@ -89,6 +89,8 @@ class TaskWriter:
             **new_metadata(random, self._node.clock.now_s()),
         }
         metadata["annotations"] = {TEMPLATE_GENERATION: str(generation)}
+        if (alias := self._node.public_name(parts.namespace, parts.name)) != parts.name:
+            metadata["annotations"][ALIAS] = alias
         status = {POOL: {"name": pool, "namespaceUID": self._node.namespace_uid(parts.namespace)}}
         return {"apiVersion": API_VERSION, "kind": "Workload", "metadata": metadata, "status": status}
 

@@ -17,10 +17,11 @@ from veil.placement.holder import Holder
 from veil.placement.log.leaves import key_of
 from veil.placement.rules.eligibility import AnchoredWorkload, find_workload
 from veil.store.envelopes import envelope_of
+from veil.store.names import find_stored
 from veil.types import Digest, Obj, ObjectId, PeerId, namespace_of
 from veil.wire import compatibility
 from veil.wire.codec import decode, encode
-from veil.wire.objects import KINDS, object_id
+from veil.wire.objects import KINDS
 from veil.wire.peers.updates import KEYS_DEPOSIT, KEYS_MAX, KeysDeposit, ObjectKeys, ObjectKeysQuestion
 from veil.wire.placement.rounds import Renew
 
@@ -60,7 +61,8 @@ class KeyGiver:
         return encode(keys)
 
     async def _keys_for(self, holder: Holder, workload: AnchoredWorkload) -> ObjectKeys:
-        namespace, name = workload.envelope.namespace, workload.envelope.name
+        stored = find_stored(self._state.store, workload.envelope)
+        namespace, name = workload.envelope.namespace, stored["metadata"]["name"] if stored else workload.envelope.name
         revision = self._state.store.find(revisions.KIND, namespace, f"{name}-{holder.key.generation}")
         return await self._keys(namespace, revision["spec"]["workload"]["spec"]["template"], {}) if revision else ObjectKeys()
 
@@ -68,7 +70,8 @@ class KeyGiver:
         """Returns the keys to the objects that ``template`` names, and that are newer than the ``sealed`` ones."""
         keys = []
         for reference in changeable(template)[:KEYS_MAX]:
-            row = self._state.projection.object(KINDS[reference.kind], object_id(namespace, reference.name))
+            reference_id = self._state.projection.names.id_of(reference.kind, namespace, reference.name)
+            row = self._state.projection.object(KINDS[reference.kind], reference_id)
             envelope = envelope_of(row) if row and row.template_generation > sealed_generation(sealed, reference) else None
             if envelope is not None and envelope.template:
                 with suppress(VeilError):  # the reader reports a part that is missing or false

@@ -5,7 +5,7 @@ from contextlib import suppress
 from functools import partial
 
 from veil.channel.remarks import remark
-from veil.errors import Conflict, Forbidden, NotFound, Unavailable
+from veil.errors import Conflict, Forbidden, NotFound, Unavailable, Untrusted
 from veil.kube_rules.quantity import parse_bytes
 from veil.manifest.claims import address_of, is_made, is_terminating, place_of_claim
 from veil.manifest.kubernetes.volume_claims import KIND, size_of
@@ -18,7 +18,7 @@ from veil.objects.writer import ChainWriter
 from veil.store.deleted_claims import HELD_S, DeletedClaim, held_claim
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
-from veil.types import Obj
+from veil.types import Obj, namespace_of
 from veil.wire.objects import KINDS
 
 
@@ -107,8 +107,12 @@ class Undeleting:
             sealed = None
         if sealed is None:
             raise Forbidden(
-                f"this node cannot read the size of the claim {envelope.name}",
+                f"this node cannot read the size of the claim {deleted.name}",
                 hint="ask one of the namespace's home nodes; if it cannot either, first apply the claim again",
             )
-        metadata = {"name": envelope.name, "namespace": envelope.namespace, "labels": dict(envelope.labels)}
+        labels, key = dict(envelope.labels), self._projection.names.key(namespace_of(envelope.object_id))
+        if key is not None and envelope.steering.sealed_name:
+            with suppress(Unavailable, Untrusted):  # the data matters more than its labels
+                labels |= (await self._contents.name(envelope, key)).labels
+        metadata = {"name": deleted.name, "namespace": envelope.namespace, "labels": labels}
         return {"apiVersion": API_VERSION, "kind": KIND, "metadata": metadata, "spec": sealed.spec["template"]}

@@ -37,9 +37,9 @@ def blocking_claim(claim: Obj, projection: Projection) -> DeletedClaim | None:
 def explain_wait(held: DeletedClaim) -> str:
     """Returns what a claim waits for, and the commands that end the wait."""
     namespace = held.envelope.namespace
-    target = f"pvc/{held.envelope.name}" + ("" if namespace == "default" else f" -n {namespace}")
+    target = f"pvc/{held.name}" + ("" if namespace == "default" else f" -n {namespace}")
     return (
-        f"a node holds the data of the claim {held.envelope.name}, which was deleted at {rfc3339(held.at_s)}, until "
+        f"a node holds the data of the claim {held.name}, which was deleted at {rfc3339(held.at_s)}, until "
         f"{rfc3339(held.at_s + HELD_S)}: `veil undelete {target}` takes it back, and `veil discard {target}` starts empty"
     )
 

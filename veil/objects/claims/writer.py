@@ -80,6 +80,8 @@ class ClaimWriter:
 
     async def apply(self, wanted: Admitted, live: Obj | None) -> Obj:
         """Anchors an object. A new workload goes where its claims are, and a new claim says if it waits for held data."""
+        if wanted.parts.kind == KIND or has_data(wanted.spec):  # their names are needed to find claims
+            await self._writer.name_keys.require(wanted.parts.namespace)
         await asyncio.gather(*map(self.write, self._claims_to_spare(wanted, live)))
         written = await self._writer.apply(self._with_claims(wanted, live), live)
         if live is None and written["kind"] == KIND and (held := views.blocking_claim(written, self._projection)):
@@ -160,6 +162,8 @@ class ClaimWriter:
         if not reads_extensible(self._projection.policy()):
             return least_version_hint()
         space_id = namespace_id(namespace)
+        if self._projection.names.fingerprint(space_id):  # no older node reads such a namespace
+            return ""
         return (
             ""
             if self._acting.of(space_id) == self._acting.of(space_id, compatibility.CLAIM_OBJECTS)

@@ -11,14 +11,14 @@ from veil.manifest.values.container_resources import RESERVED_ONLY
 from veil.manifest.withheld import WITHHELD
 from veil.objects.metadata.finalizers import finalizers_of
 from veil.rollout.names import RUNS_ON, TEMPLATE_GENERATION
-from veil.types import Obj
+from veil.types import ALIAS, Obj
 from veil.wire.objects import ObjectKind
 
 FIELDS = ("annotations", "finalizers", "ownerReferences")
 
 SHOWN_NOTES = "veil.dev/shown-notes"
 
-OWN_ANNOTATIONS = (WITHHELD, RESERVED_ONLY, TEMPLATE_GENERATION, RUNS_ON, SHOWN_NOTES)
+OWN_ANNOTATIONS = (WITHHELD, RESERVED_ONLY, TEMPLATE_GENERATION, RUNS_ON, SHOWN_NOTES, ALIAS)
 """These say what this node knows of an object: it sets them, whatever a request says."""
 
 
@@ -84,10 +84,11 @@ def with_notes(metadata: Obj, notes: ObjectNotes, digest: bytes) -> Obj:
 
 
 def for_clients(obj: Obj) -> Obj:
-    """Returns an object without the annotation that says which notes it shows."""
-    if SHOWN_NOTES not in (annotations := obj["metadata"].get("annotations") or {}):
+    """Returns an object without the annotation that says which notes it shows. Only a Workload shows its alias."""
+    internal = {SHOWN_NOTES} if obj.get("kind") == "Workload" else {SHOWN_NOTES, ALIAS}
+    if internal.isdisjoint(annotations := obj["metadata"].get("annotations") or {}):
         return obj
-    rest = {name: text for name, text in annotations.items() if name != SHOWN_NOTES}
+    rest = {name: text for name, text in annotations.items() if name not in internal}
     metadata = {key: value for key, value in obj["metadata"].items() if key != "annotations"}
     return {**obj, "metadata": metadata | ({"annotations": rest} if rest else {})}
 

@@ -11,11 +11,12 @@ from veil.objects.claims.uses import instances_of
 from veil.objects.metadata.notes import Owner, notes_of, shown_digest
 from veil.rollout.instance import observed_of
 from veil.store.envelopes import envelope_of
+from veil.store.names import find_stored, object_of
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
 from veil.types import Obj, namespace_of
-from veil.wire.objects import KINDS, Envelope, namespace_id, object_id
+from veil.wire.objects import KINDS, Envelope, namespace_id
 from veil.wire.policy import names_channel
 from veil.wire.steering import Steering
 
@@ -25,22 +26,21 @@ UNREPORTED_MAX_S = 90
 
 def row_of(obj: Obj, projection: Projection) -> ObjectRow | None:
     """Returns what the chain has under a stored object's name."""
-    name, namespace = obj["metadata"]["name"], obj["metadata"].get("namespace", "")
-    return projection.object(
-        KINDS[obj["kind"]], object_id(name, "") if obj["kind"] == "Namespace" else object_id(namespace, name)
-    )
+    return projection.object(KINDS[obj["kind"]], object_of(obj))
 
 
 def owner_envelope(owner: Owner, namespace: str, projection: Projection) -> Envelope | None:
     """Returns the owner's envelope while the chain has it."""
-    row = projection.object(KINDS[owner.kind], object_id(namespace, owner.name))
+    row = projection.object(KINDS[owner.kind], projection.names.id_of(owner.kind, namespace, owner.name))
     envelope = envelope_of(row) if row is not None else None
     return envelope if envelope is not None and str(UUID(bytes=envelope.uid)) == owner.uid else None
 
 
 def is_gone(owner: Owner, namespace: str, projection: Projection) -> bool:
     """True if the owner was deleted. Through a state channel, a dependent can arrive ahead of its owner."""
-    key = KINDS[owner.kind], object_id(namespace, owner.name)
+    if projection.names.lacks_key(namespace_id(namespace)):
+        return False
+    key = KINDS[owner.kind], projection.names.id_of(owner.kind, namespace, owner.name)
     if (row := projection.object(*key)) is not None:
         return (
             row.generation > owner.generation
@@ -56,7 +56,7 @@ def dependents_in(namespace: str, store: ObjectStore, projection: Projection) ->
     space_id = namespace_id(namespace)
     for row in (row for kind in ANCHORED_KINDS for row in projection.objects(KINDS[kind])):
         if namespace_of(row.object_id) == space_id and (envelope := envelope_of(row)) is not None and envelope.steering.owned:
-            obj = store.find(envelope.kind, namespace, envelope.name)
+            obj = find_stored(store, envelope)
             if obj is None or shown_digest(obj["metadata"]) != envelope.steering.notes:
                 return None
             for uid in {owner.uid for owner in notes_of(obj).owners.values()} - {obj["metadata"]["uid"]}:

@@ -9,6 +9,7 @@ from veil.manifest.schemas import ANCHORED_KINDS
 from veil.objects.contents import Contents
 from veil.objects.metadata.notes import ObjectNotes, notes_of, shown_digest
 from veil.store.envelopes import envelope_of
+from veil.store.names import find_stored
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
 from veil.types import Digest, Obj, PeerId, namespace_of
@@ -54,6 +55,6 @@ class NotesResealing:
                 log.info("the metadata of %s is not sealed to a new home node yet: %s", envelope.name, error.message)
 
     async def _seal(self, envelope: Envelope) -> None:
-        live = self._store.find(envelope.kind, envelope.namespace, envelope.name)
+        live = find_stored(self._store, envelope)
         if live is not None and shown_digest(live["metadata"]) == envelope.steering.notes:
             await self._annotate(live, notes_of(live))

@@ -113,7 +113,7 @@ class Sharing:
 
     async def _may_replace_unread(self, envelope: Envelope, homes: Homes, *, insists: bool) -> bool:
         """True if this node may replace notes that it cannot read: it is a home node, and no present home node has their key."""
-        subject = f"the present annotations, finalizers and owners of {envelope.kind} {envelope.name}"
+        subject = f"the present annotations, finalizers and owners of {envelope.kind} {self._projection.names.name_of(envelope)}"
         if self._mesh.peer_id in homes.peers:
             with suppress(Unavailable, Untrusted):
                 if (await self._contents.readers(envelope, Digest(envelope.steering.notes))).isdisjoint(homes.peers):
@@ -136,7 +136,7 @@ class Sharing:
                 owner_name = f"{reference.get('kind', 'object')} {reference.get('name', '')}"
                 remark(
                     f"metadata.ownerReferences: this namespace has no {owner_name} with that "
-                    f"uid that can own objects, so {envelope.name} stays until you delete it"
+                    f"uid that can own objects, so {self._projection.names.name_of(envelope)} stays until you delete it"
                 )
         notes = replace(notes, owners=owners, finalizers=[name for name in notes.finalizers if name != UNREAD])
         content = seal_to_homes(Body(spec=msgspec.to_builtins(notes)), "template", envelope.object_id, homes)

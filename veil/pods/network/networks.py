@@ -103,7 +103,7 @@ class PodNetworks:
         Raises InvalidInput for a malformed template; ContainerFailed and RuntimeUnavailable may pass.
         """
         network = asked_network(desired)
-        member = _Member(desired.key, desired.namespace, desired.workload, desired.own, desired.public, network)
+        member = _Member(desired.key, desired.namespace, desired.alias or desired.workload, desired.own, desired.public, network)
         try:
             async with self._writing:
                 await self._refresh()
@@ -267,6 +267,7 @@ def _served(instance: str, network: Network) -> ServedInstance:
         address="",
         namespace=network.namespace,
         names=network.names,
+        alias=network.alias,
         own=network.own,
         instance=instance,
         ports=network.listens,

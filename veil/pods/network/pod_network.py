@@ -2,7 +2,7 @@
 
 import inspect
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from ipaddress import IPv4Address
 from pathlib import Path
 
@@ -55,9 +55,10 @@ def asked_network(desired: DesiredInstance) -> Network | None:
     """Returns what the template asks of the network; None for loopback alone. Raises InvalidInput."""
     names = (instance_name(desired.workload, desired.key.generation, desired.key.replica), desired.workload)
     try:
-        return network_of(desired.spec, Path(desired.key.text), desired.namespace, names, own=desired.own)
+        network = network_of(desired.spec, Path(desired.key.text), desired.namespace, names, own=desired.own)
     except (KeyError, TypeError, ValueError) as error:
         raise InvalidInput("the template's network settings are invalid") from error
+    return network and replace(network, alias=desired.alias)
 
 
 def pod_network(network: Network | None, settings: KubernetesSettings, *, own: bool, gateway: str) -> GatewayNetwork:

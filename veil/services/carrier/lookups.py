@@ -11,6 +11,7 @@ from veil.services.pod_addresses import block_around
 from veil.services.policies import FREE, SOMEWHERE, ConnectionSource, Policies, passes, policies_of, resolves
 from veil.services.state import CarrierState, ServedInstance, Service, ServiceAddress, ServiceBackend, SiteLimit, Space
 from veil.types import Generation, NamespaceId, ObjectId, PeerId, ReplicaKey
+from veil.wire.aliases import is_alias
 from veil.wire.network_policies import Protocol
 from veil.wire.objects import namespace_id, object_id
 from veil.wire.peers.services import AddressOpen
@@ -99,7 +100,7 @@ class Goal(NamedTuple):
             for of, target in self._backends(port, protocol)
             if self._is_let_through(of, protocol, target)
             for one in of.ready
-            if self.replica in ("", f"{of.name}-{one.replica}")
+            if self.replica in ("", f"{of.called}-{one.replica}")
         ]
 
     def is_barred(self, port: int, protocol: Protocol = "TCP") -> bool:
@@ -125,7 +126,7 @@ class Goal(NamedTuple):
 
 def _is_named(to: ServiceBackend, namespace: str, reach: SiteLimit) -> bool:
     """The owner's home node says what a service leads to. So the id counts, by which the connection is made."""
-    return any(to.object_id == object_id(namespace, name) for name in reach.workloads)
+    return to.called in reach.workloads and to.object_id == object_id(namespace, to.name if is_alias(to.name) else to.called)
 
 
 class HostPort(NamedTuple):
@@ -153,6 +154,12 @@ class Lookups:
         self.names = Names(
             state.served, state.addresses, self._unheard, ports=self._named_ports, confined=self._confined, pods=pods
         )
+        self._hidden_names = {(one.namespace, one.alias): one.names[1] for one in state.served if one.alias} | {
+            (service.namespace, backend.name): backend.called
+            for service in state.services
+            for backend in service.workloads
+            if is_alias(backend.name)
+        }
         self._asker = {one.address: one for one in state.served}
         self._served = {one.instance: one for one in state.served}
         self._spaces = {one.id: one for one in state.spaces}
@@ -232,7 +239,8 @@ class Lookups:
         return self._open_to(one, asked.port, asked.protocol, source) if is_allowed else ""
 
     def _open_to(self, one: ServedInstance, port: int, protocol: Protocol, source: ConnectionSource) -> str:
-        if one.reach is not None and not (one.reach.incoming and not source.client and source.workload in one.reach.workloads):
+        called = self._hidden_names.get((one.namespace, source.workload), source.workload)
+        if one.reach is not None and not (one.reach.incoming and not source.client and called in one.reach.workloads):
             return ""
         if one.uplink is not None:
             return ""

@@ -41,8 +41,8 @@ class PodDns:
         service = self._headless.get((asker.namespace, name))
         for backend in service.workloads if service else ():
             for ready in backend.ready:
-                numbered = f"{backend.name}-{ready.replica}"
-                is_asker = instance_name(backend.name, ready.generation, ready.replica) in asker.names[:1]
+                numbered = f"{backend.called}-{ready.replica}"
+                is_asker = instance_name(backend.called, ready.generation, ready.replica) in asker.names[:1]
                 if address := asker.address if is_asker else self._addresses.get(f"{asker.namespace}/{name}/{numbered}"):
                     yield HeadlessPod(PodNames(backend.hostname or numbered, name, asker.namespace), address, backend)
 

@@ -4,16 +4,18 @@ import sqlite3
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
 from dataclasses import astuple, dataclass, replace
+from functools import cached_property
 from typing import Literal
 
 from veil.identity import DiskKey
 from veil.store.database import sync, transaction, unsynced, wipe
 from veil.types import Generation, ObjectId, ReplicaKey
+from veil.wire.aliases import Aliases, aliases_in, is_alias, workload_in
 
 BindingState = Literal["reserved", "bound", "superseded"]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, kw_only=True)
 class Binding:
     """One replica here.
 
@@ -35,6 +37,7 @@ class Binding:
     """What to run, once its key was released or its body fetched."""
     expires_s: int
     workload: str
+    """What the chain calls the workload."""
     namespace: str
     endorsements: bytes = b""
     """The encoded Endorsements of the leaf; empty for none."""
@@ -42,6 +45,21 @@ class Binding:
     @property
     def key(self) -> ReplicaKey:
         return ReplicaKey(self.object_id, self.generation, self.replica)
+
+    @cached_property
+    def aliases(self) -> Aliases:
+        """Returns what the owner has told this node of hidden names."""
+        return aliases_in(self.template, self.resources) if is_alias(self.workload) else {}
+
+    @cached_property
+    def name(self) -> str:
+        """Returns the workload's name. A hidden one is known once the template is open."""
+        return workload_in(self.aliases, self.workload)
+
+    @property
+    def alias(self) -> str:
+        """Returns what the chain calls the workload, if that is not its name."""
+        return self.workload if self.name != self.workload else ""
 
 
 class Bindings:

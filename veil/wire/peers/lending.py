@@ -5,6 +5,7 @@ from typing import Annotated
 from msgspec import Meta
 
 from veil.wire.codec import Message
+from veil.wire.names import Label
 from veil.wire.objects import Name
 from veil.wire.peers.containers import CONTAINERS_MAX, ContainerReport
 from veil.wire.placement.rounds import Index, InstanceStatus
@@ -51,6 +52,8 @@ class HostedGuest(Message, frozen=True, tag="veil/hosted-guest.1"):
     containers: _Images = ()
     init_containers: _Images = ()
     is_slot: bool = False
+    alias: Label | None = None
+    """What the chain calls the workload, if its name is hidden."""
 
 
 class GuestList(Message, frozen=True, tag="veil/guest-list.1"):

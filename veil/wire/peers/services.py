@@ -96,6 +96,14 @@ class HeadlessWorkload(ServiceWorkload, frozen=True, tag="veil/headless-workload
     """What its pods are called below the Service; None where they go by their numbers."""
 
 
+class AliasedWorkload(ServiceWorkload, frozen=True, tag="veil/aliased-workload.1"):
+    """Describes a workload whose ``name`` is an alias. Policies and connections go by that, and DNS by ``called``."""
+
+    hostname: Label | None
+    is_headless: bool
+    called: Label
+
+
 class PortName(Message, frozen=True, tag="veil/port-name.1"):
     """Says what a service's port is called."""
 
@@ -112,7 +120,7 @@ class NamedService(Message, frozen=True, tag="veil/named-service.2"):
     """The service's TCP ports. Where there are none for UDP either, it has any port, which is then the workload's own as well."""
     udp_ports: Ports
     named: Annotated[tuple[PortName, ...], Meta(max_length=NAMED_MAX)]
-    workloads: Annotated[tuple[ServiceWorkload | HeadlessWorkload, ...], Meta(max_length=SERVICE_WORKLOADS_MAX)]
+    workloads: Annotated[tuple[ServiceWorkload | HeadlessWorkload | AliasedWorkload, ...], Meta(max_length=SERVICE_WORKLOADS_MAX)]
 
 
 class ServicesAnswer(Message, frozen=True, tag="veil/services-answer.2"):

@@ -1,4 +1,4 @@
-"""Lets a node whose operator may view a namespace ask a home node for what is sealed to the home nodes."""
+"""Lets a node whose operator may view a namespace ask a home node for what is sealed, and for the key to its names."""
 
 from typing import Annotated
 
@@ -6,7 +6,10 @@ from msgspec import Meta
 
 from veil.wire.codec import Message
 from veil.wire.placement.rounds import AnyBound, Index, InstanceStatus
-from veil.wire.scalars import Bytes32, NamespaceField, OptionalDigest, UInt
+from veil.wire.scalars import Bytes16, Bytes32, NamespaceField, OptionalDigest, UInt
+
+NAME_KEY = "name-key/1"
+"""Answers a NameKeyQuestion with a NameKeyAnswer."""
 
 KEYS_MAX = 2
 """How many keys one workload has: to its resources, and to its template where that is confidential."""
@@ -48,3 +51,16 @@ class ViewAnswer(Message, frozen=True, tag="veil/view-answer.1"):
 
     workloads: tuple[ViewedWorkload, ...] | None
     more: bool
+
+
+class NameKeyQuestion(Message, frozen=True, tag="veil/name-key-question.1"):
+    """Asks for the key to a namespace's names. A node that has read another fingerprint refuses."""
+
+    namespace: NamespaceField
+    fingerprint: Bytes16
+
+
+class NameKeyAnswer(Message, frozen=True, tag="veil/name-key-answer.1"):
+    """Carries the key; empty if the node lacks it."""
+
+    key: OptionalDigest

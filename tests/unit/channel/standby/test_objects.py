@@ -15,6 +15,7 @@ from veil.manifest.kubernetes.jobs import workload_of
 from veil.objects.canonical import Admitted
 from veil.objects.claims.writer import ClaimWriter
 from veil.objects.contents import Contents
+from veil.objects.names.keys import NameKeys
 from veil.objects.reader import ChainReader
 from veil.objects.sealing import EpochKeys
 from veil.objects.writer import ChainWriter, WriterLookups
@@ -35,7 +36,10 @@ class HomeNode:
             ActingHome(node.mesh, node.projection, LoopClock()),
             Contents(node.mesh, node.identity, node.projection),
         )
-        lookups = WriterLookups(acting=acting, keys=lambda: keys, next_generation=founders.alpha.switch.next_generation)
+        name_keys = NameKeys(None, node.identity, node.mesh, node.projection)
+        lookups = WriterLookups(
+            acting=acting, name_keys=name_keys, keys=lambda: keys, next_generation=founders.alpha.switch.next_generation
+        )
         shared = {"mesh": node.mesh, "projection": node.projection, "store": self.store}
         self.writer = ChainWriter(
             identity=node.identity, chain=node.chain, objects=founders.alpha.switch, lookups=lookups, **shared

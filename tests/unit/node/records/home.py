@@ -27,15 +27,17 @@ from veil.node.records.claim_endings import ClaimEndings
 from veil.node.records.claim_places import ClaimPlaces
 from veil.objects.claims.writer import ClaimWriter
 from veil.objects.contents import Contents
+from veil.objects.names.hiding import aliases_for_hosts
 from veil.objects.reader import ChainReader
-from veil.rollout.instance import desired_of
+from veil.rollout.instance import desired_of, new_instance
 from veil.store.journal import Binding
-from veil.types import Generation, Obj, SystemRandom
+from veil.store.names import object_of
+from veil.types import Generation, Obj, SystemRandom, public_name
 from veil.wire import compatibility
 from veil.wire.claims import home_name, opened_size
 from veil.wire.codec import encode
 from veil.wire.compatibility import Release
-from veil.wire.objects import Body, Resources, object_id
+from veil.wire.objects import Body, Resources, namespace_id
 from veil.wire.policy import NEW_CLUSTER, write_policy
 from veil.wire.presence import Presence
 from veil.wire.steering import place_of
@@ -113,6 +115,11 @@ class Home:
         await self.node.chain.set_policy(write_policy(replace(NEW_CLUSTER, least_version=least)))
         await self.read()
 
+    async def pass_time(self, seconds: int) -> None:
+        self.world.ledger.advance(seconds)
+        self.world.ledger.mine()
+        await self.read()
+
     def runs_release(self, node: int, version: str) -> None:
         self.world.nodes[node].mesh.set_metadata(encode(Presence(version, "ByPeers")))
 
@@ -155,9 +162,9 @@ class Home:
 
     def put(self, workload: str, replica: int, node: int, phase: str = "Creating", reason: str = "") -> None:
         """Shows an Instance as its node has reported it."""
-        generation = desired_of(self.store.get("Workload", "default", workload)).generation
+        live = self.store.get("Workload", "default", workload)
         metadata = {"name": f"{workload}-{replica}", "namespace": "default"}
-        spec = {"workload": workload, "generation": generation, "replica": replica}
+        spec = new_instance(live, desired_of(live).generation, replica)["spec"]
         status = {"peer": peer_id_text(self.world.nodes[node].identity.peer_id), "phase": phase, "reason": reason}
         self.store.put({"apiVersion": "v", "kind": "Instance", "metadata": metadata, "spec": spec, "status": status})
 
@@ -171,15 +178,17 @@ class Home:
         """Returns a replica's binding, with the template as it would be sealed now."""
         live = self.store.get("Workload", "default", workload)
         objects = gathered(live["spec"]["template"], lambda kind, name: self.store.find(kind, "default", name))
+        key = self.node.projection.names.key(namespace_id("default"))
+        aliases = aliases_for_hosts(workload, live["spec"]["template"], key) if key else {}
         return Binding(
-            object_id=object_id("default", workload),
+            object_id=object_of(live),
             generation=Generation(desired_of(live).generation),
             replica=replica,
             state="bound",
-            template=encode(Body(spec={"template": live["spec"]["template"], "objects": objects})),
+            template=encode(Body(spec={"template": live["spec"]["template"], "objects": objects, "aliases": aliases})),
             resources=encode(Resources(containers={})),
             expires_s=0,
-            workload=workload,
+            workload=public_name(live),
             namespace="default",
         )
 
@@ -205,11 +214,11 @@ class Home:
 
 
 @asynccontextmanager
-async def a_home(least: Release = compatibility.PLACEMENT_RULES.since) -> AsyncIterator[Home]:
+async def a_home(least: Release = compatibility.PLACEMENT_RULES.since, *, hides_names: bool = False) -> AsyncIterator[Home]:
     """All three nodes run this release."""
-    async with cluster() as world:
+    async with cluster(hides_names=hides_names) as world:
         home = Home(world)
         for node in range(len(world.nodes)):
             home.runs_release(node, "0.8.0")
-        await home.allow(least)
+        await home.allow(NEW_CLUSTER.least_version if hides_names else least)
         yield home

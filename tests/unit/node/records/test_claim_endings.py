@@ -46,12 +46,6 @@ async def with_deleted_claim(home: Home) -> list[str]:
     return before
 
 
-async def pass_time(home: Home, seconds: int) -> None:
-    home.world.ledger.advance(seconds)
-    home.world.ledger.mine()
-    await home.read()
-
-
 async def delete_namespace(home: Home) -> None:
     await home.verbs.delete(YOU, parse_target("/api/v1/namespaces/default"), Options(), {})
     await home.read()
@@ -116,14 +110,14 @@ async def test_a_new_claim_waits_until_the_data_is_taken_back(home: Home) -> Non
 
 async def test_a_claim_comes_back_as_it_was_without_a_manifest(home: Home) -> None:
     before = await with_deleted_claim(home)
-    await pass_time(home, HELD_S - 60)
+    await home.pass_time(HELD_S - 60)
     other = Home(home.world, home.world.nodes[2])
     await other.read()
     with pytest.raises(Forbidden, match="cannot read the size"):
         await other.writer.undelete("default", "data-db-0")
     back = await home.writer.undelete("default", "data-db-0")
     assert (back["spec"]["resources"]["requests"]["storage"], back["metadata"]["labels"]["tier"]) == ("3Gi", "gold")
-    await pass_time(home, HELD_S)
+    await home.pass_time(HELD_S)
     kept = kept_data(home.world.nodes[1].projection)
     assert (kept.expired, before[0].partition("/")[0] in kept.homes) == (frozenset(), True)
     placed = [kept_data(node.projection, place_of(node.identity.peer_id)).here for node in home.world.nodes]
@@ -207,11 +201,11 @@ async def test_a_node_that_cannot_take_a_deletion_back_does_not_complete_it(home
 async def test_after_seven_days_the_node_removes_the_data_and_nothing_waits(home: Home) -> None:
     (before,) = await with_deleted_claim(home)
     await home.apply(statefulset())
-    await pass_time(home, HELD_S - 60)
+    await home.pass_time(HELD_S - 60)
     kept = kept_data(home.world.nodes[1].projection)
     assert (kept.expired, before.partition("/")[0] in kept.homes) == (frozenset(), True)
     assert await home.start("db") is None
-    await pass_time(home, 60)
+    await home.pass_time(60)
     assert kept_data(home.world.nodes[1].projection).expired == {before}
     with pytest.raises(NotFound, match="no node holds data"):
         await home.writer.undelete("default", "data-db-0")
