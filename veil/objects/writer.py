@@ -128,7 +128,12 @@ class ChainWriter:
             operator=chain.operator, mesh=mesh, projection=projection, contents=contents, keys=lookups.name_keys
         )
         self.name_keys = KeyAnchoring(
-            peer=identity.peer_id, projection=projection, store=store, keys=lookups.name_keys, write=self._write_steering
+            peer=identity.peer_id,
+            chain=chain,
+            projection=projection,
+            store=store,
+            keys=lookups.name_keys,
+            write=self._write_steering,
         )
         """The namespaces' name keys, for the node's loop that seals them to new home nodes."""
         self.copies = Copies(mesh, self._random)

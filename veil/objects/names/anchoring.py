@@ -5,8 +5,10 @@ import logging
 from collections.abc import Awaitable, Callable
 
 from veil.access.access import Access
+from veil.chain.ports import Registry
 from veil.channel.remarks import remark
-from veil.errors import NotFound, VeilError
+from veil.concurrency.retries import retrying
+from veil.errors import MeshUnavailable, NotFound, VeilError
 from veil.objects.metadata.sharing import NotedEnvelope
 from veil.objects.names.hiding import with_key
 from veil.objects.names.keys import NameKeys, seal_key
@@ -19,6 +21,9 @@ from veil.wire.objects import Envelope, namespace_id
 
 log = logging.getLogger(__name__)
 
+LAG_MAX_S = 15.0
+"""How long a write waits for a node to read a block."""
+
 
 class KeyAnchoring:
     """Acts on the owner's nodes, since only they may change a Namespace. ``write`` anchors a stored object's next envelope."""
@@ -27,12 +32,14 @@ class KeyAnchoring:
         self,
         *,
         peer: PeerId,
+        chain: Registry,
         projection: Projection,
         store: ObjectStore,
         keys: NameKeys,
         write: Callable[[Obj, NotedEnvelope], Awaitable[Obj]],
     ) -> None:
         self._peer = peer
+        self._chain = chain
         self._projection = projection
         self._names = projection.names
         self._store = store
@@ -49,7 +56,7 @@ class KeyAnchoring:
         if (space := self._names.namespace_envelope(namespace)) is None:  # a write in clear might reach one with hidden names
             raise NotFound(f"the namespace {name} does not exist", hint=f"create it first: `kubectl create namespace {name}`")
         try:
-            return await self._keys.get(namespace) if space.name_key else None
+            return self._names.key(namespace) or (await self._fetch(namespace) if space.name_key else None)
         except NotFound:
             if not self._access.is_own(self._peer, namespace):
                 raise
@@ -61,6 +68,13 @@ class KeyAnchoring:
                     "their data stay under their aliases: see docs/how-to/hide-names.md"
                 )
         return await self._keys.get(namespace)
+
+    async def _fetch(self, namespace: NamespaceId) -> NameKey:
+        """Gets the key also if the right to it has just been given, and this node or the others have yet to read that."""
+        if not self._access.knows_names(self._peer, namespace):
+            head = await self._chain.head()
+            await self._projection.wait_until(lambda: self._projection.head()[0] >= head.rv, LAG_MAX_S)
+        return await retrying(MeshUnavailable, within_s=LAG_MAX_S, most_s=1.0)(self._keys.get, namespace)
 
     async def sync(self) -> None:
         """Looks once at every namespace. Level-triggered."""

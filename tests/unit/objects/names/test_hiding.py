@@ -1,5 +1,7 @@
 """Nodes with a right see names and labels. The chain and all other nodes have aliases."""
 
+import asyncio
+
 import pytest
 from msgspec.structs import replace
 
@@ -7,6 +9,7 @@ from tests.unit.node.records.home import Home, claim, deployment, statefulset
 from tests.unit.objects.names.members import SPACE, Members, labelled, names
 from veil.api.ports import Caller
 from veil.api.targets import Options, parse_target
+from veil.chain.events.projector import follow
 from veil.chain.records import Right
 from veil.errors import Conflict, Forbidden, ManifestInvalid, MeshUnavailable
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
@@ -98,6 +101,18 @@ async def test_an_editor_writes_by_name_and_nothing_is_ever_written_in_clear(mem
     await members.partner.apply(claim("files"))
     await members.sibling.read()
     assert members.sibling.claims() == ["files"]
+
+
+async def test_a_right_counts_before_the_editor_s_node_has_read_it(members: Members) -> None:
+    node = members.partner.node
+    assert node.following is not None
+    node.following.cancel()
+    await members.home.node.chain.set_access(SPACE, node.chain.operator, Right.WRITE)
+    writing = asyncio.create_task(members.partner.apply(claim("files")))
+    await asyncio.wait([writing], timeout=1)
+    node.following = asyncio.create_task(follow(node.chain, node.projection))
+    await writing
+    assert members.partner.claims() == ["files"]
 
 
 async def test_a_host_finds_the_claims_of_later_replicas_and_of_nothing_else(members: Members) -> None:
