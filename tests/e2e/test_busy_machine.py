@@ -19,12 +19,11 @@ import pytest
 import yaml
 
 from tests.e2e.cluster.dev_cluster import PATIENCE_S, Cluster, restart_node
-from tests.e2e.cluster.names import NAMESPACE, SECOND, THIRD
+from tests.e2e.cluster.names import SECOND, THIRD
 from tests.seeds import SEED
 from tests.waiting import eventually
 from veil.agent.plan.keys import container_id
 from veil.types import Generation, ReplicaKey
-from veil.wire.objects import object_id
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400), pytest.mark.own_node]
 
@@ -117,7 +116,7 @@ class User:
         listed = [one["metadata"] for one in self.cluster.get("workloads")]
         templates = {one["name"]: Generation(int(one["annotations"]["veil.dev/template-generation"])) for one in listed}
         return sorted(
-            container_id(ReplicaKey(object_id(NAMESPACE, name), templates[name], replica), "main")
+            container_id(ReplicaKey(self.cluster.workload_id(name), templates[name], replica), "main")
             for name, wish in self.wishes.items()
             for replica in range(wish.replicas)
         )

@@ -15,7 +15,7 @@ from tests.e2e.cluster.permissions import Permission
 from tests.integration.gitops.git_servers import Work
 from tests.waiting import eventually
 from veil.chain.events.logs import topic_of
-from veil.wire.objects import KINDS, object_id
+from veil.wire.objects import KINDS
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240), pytest.mark.permitted(Permission.GIT_FOLDERS)]
 
@@ -142,13 +142,13 @@ class Writes:
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self._known = len(cluster.logs())
+        self._names = {cluster.workload_id(name).hex(): name for name in ("changed", "kept", *OLD, *NEW)}
 
     def of(self, event: str) -> Counter[str]:
         """Since this was made: how often each workload was in an event."""
-        names = {object_id(NAMESPACE, name).hex(): name for name in ("changed", "kept", *OLD, *NEW)}
         logs = [[topic.removeprefix("0x") for topic in log["topics"]] for log in self._cluster.logs()[self._known :]]
         wanted = [topics[2] for topics in logs if topics[0] == topic_of(event).hex() and int(topics[3], 16) == KINDS["Workload"]]
-        return Counter(names[one] for one in wanted if one in names)
+        return Counter(self._names[one] for one in wanted if one in self._names)
 
 
 def reached(phase: str, node: psutil.Process, writes: Writes) -> bool:

@@ -22,7 +22,6 @@ from veil.identity import Identity
 from veil.placement.rules.ranking import shard_of
 from veil.types import Address, Digest, Shard
 from veil.wire.nodes import prove_possession
-from veil.wire.objects import object_id
 
 pytestmark = [pytest.mark.e2e, pytest.mark.plain, pytest.mark.timeout(300)]
 FOREVER = bool(os.environ.get("EVERY_NUMBER"))
@@ -70,7 +69,7 @@ async def take_numbers(chain: RegistryChain, shard: Shard, taken: list[int], pau
 async def test_a_member_that_takes_numbers_stops_no_shard(
     cluster: Cluster, manifest: Callable[..., Path], coordinates: bool
 ) -> None:
-    shard, taken = shard_of(object_id("default", "hindered")), list[int]()
+    shard, taken = shard_of(cluster.workload_id("hindered")), list[int]()
     async with member(cluster, coordinates=coordinates) as chain:
         taking = asyncio.create_task(take_numbers(chain, shard, taken, 0 if coordinates else 0.3))
         try:

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 
+from tests.e2e.cluster.aliases import name_on_chain
 from tests.year.sites import Site
 from veil.client.kinds import CORE_CONFIGMAPS
 from veil.errors import DeadlineExceeded, NotFound, Unanswered, VeilError
@@ -38,6 +39,7 @@ class Load:
     def __init__(self, sites: Sequence[Site]) -> None:
         self.tally = Tally()
         self._sites = sites
+        self._on_chain: dict[tuple[str, str], str] = {}
         self._expected: dict[tuple[str, str], bool] = {}
         """Whether each ConfigMap has to exist, by namespace and name. One with an unknown outcome is left out."""
         self._trying_since_s: dict[str, float] = {}
@@ -73,8 +75,11 @@ class Load:
 
     async def differences(self) -> list[str]:
         """Returns where a node or the chain differs from what the writers were told: lost, returned, or failed and yet done."""
-        differences, organisations = [], {site.organisation for site in self._sites}
+        differences, organisations = [], {site.organisation: site for site in reversed(self._sites)}
         before = dict(self._expected)
+        for namespace, name in before.keys() - self._on_chain.keys():
+            if namespace in organisations:
+                self._on_chain[namespace, name] = name_on_chain(organisations[namespace].directory, "ConfigMap", namespace, name)
         await asyncio.sleep(WRITE_S)
         for site in self._sites:
             async with site.api() as api:
@@ -82,11 +87,12 @@ class Load:
             shown = {(item["metadata"]["namespace"], item["metadata"]["name"]): item.get("data") for item in items}
             for (namespace, name), exists in before.items() & self._expected.items():
                 is_garbled = exists and namespace == site.organisation and shown.get((namespace, name)) != {"text": name}
-                if namespace in organisations and (is_garbled or ((namespace, name) in shown) != exists):
+                called = name if namespace == site.organisation else self._on_chain.get((namespace, name))
+                if namespace in organisations and (is_garbled or ((namespace, called) in shown) != exists):
                     differences.append(f"{namespace}/{name} is {'missing' if exists else 'there'} at {site.organisation}")
         anchored = await self._sites[0].anchored("ConfigMap")
         for (namespace, name), exists in before.items() & self._expected.items():
-            if (object_id(namespace, name) in anchored) != exists:
+            if (called := self._on_chain.get((namespace, name))) and (object_id(namespace, called) in anchored) != exists:
                 differences.append(f"{namespace}/{name} is {'missing' if exists else 'there'} on the chain")
         return differences
 

@@ -16,8 +16,11 @@ from typing import Any
 
 import pytest
 
+from tests.e2e.cluster.aliases import id_on_chain
+from tests.e2e.cluster.names import NAMESPACE
 from tests.integration.gitops.real_programs import PROGRAMS
 from tests.slowness import SLOWDOWN
+from veil.types import ObjectId
 
 ROOT = Path(__file__).parents[3]
 LOG_LINES = 60
@@ -102,6 +105,10 @@ class Cluster:
     def owner(self) -> str:
         """The account that owns the user's namespace."""
         return str(self.get("namespace", self.namespace or "default")["status"]["owner"])
+
+    def workload_id(self, name: str) -> ObjectId:
+        """Returns the id that a workload of the tenant has on the chain, or would have."""
+        return id_on_chain(Path(next(iter(self.members.values()))["directory"]), "Workload", NAMESPACE, name)
 
     def explained(self) -> str:
         """For the reader of a failed test: what there is, why it runs or not, and the last that each node logged."""

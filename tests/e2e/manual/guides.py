@@ -13,6 +13,7 @@ GUIDES = {
     "how-to/back-up-and-restore.md": "veil delete -f diary.yaml",
     "how-to/run-many-tasks.md": "kubectl delete pod red green blue; veil delete -f pool.yaml",
     "how-to/share-a-namespace.md": "veil delete -f survey.yaml -n project; veil delete namespace/project",
+    "how-to/hide-names.md": "veil delete -f scan.yaml -n ward; veil delete namespace/ward",
     "how-to/audit-a-placement.md": "veil delete -f ledger.yaml",
     "how-to/find-out-what-is-wrong.md": "veil delete workload hungry broken",
     "how-to/count-what-you-lend.md": "veil --kubeconfig ~/.veil/dev/nodes/lab/kubeconfig delete -f simulation.yaml",
