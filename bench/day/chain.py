@@ -132,5 +132,8 @@ class SharedChain:
     def life(self, object_id: ObjectId) -> bytes:
         return b""
 
+    def shows_replicas(self, peer: PeerId, object_id: ObjectId) -> bool:
+        return False
+
     def homes(self, object_id: ObjectId) -> tuple[PeerId, ...]:
         return ()

@@ -74,7 +74,6 @@ class Machine:
                 workload=f"w{number}",
                 spec={"containers": [container], "terminationGracePeriodSeconds": 0},
                 resources=figures,
-                public=True,
             )
             self.running[key] = asyncio.Event()
             keys.append(key)

@@ -30,9 +30,9 @@ def shell(script: str, name: str = "main", **fields: Any) -> Obj:
 
 
 def desired(name: str, script: str = SERVING, /, *, generation: int = 1, **template: Any) -> DesiredInstance:
-    """Returns a public Instance of the operator's own, whose one container runs ``script``."""
+    """Returns an Instance of the operator's own, whose one container runs ``script``."""
     made = workload({"containers": [shell(script)], **template}, name)
-    return instance_of(made, generation=generation, replica=0, own=True, public=True)
+    return instance_of(made, generation=generation, replica=0, own=True)
 
 
 class AgentRig:

@@ -78,7 +78,6 @@ def wanted(namespace: str, workload: str, replica: int = 0, *, own: bool = False
         spec={"containers": [{"name": "main", "ports": listed}]},
         resources=Resources(containers={}),
         own=own,
-        public=True,
     )
 
 

@@ -77,6 +77,10 @@ class Access:
             hint = _ASK_A_HOME + (_OR_VIEW if Party.VIEWER in readers else "")
             raise Forbidden(f"{content} are for {' and '.join(readers)} of the namespace", hint=hint)
 
+    def shows_replicas(self, peer: PeerId, namespace: NamespaceId) -> bool:
+        """True if ``peer`` gets the whole status of the namespace's replicas, and shows them to its users."""
+        return peer in self.homes(namespace) or reads(self.parties(peer, namespace), Content.STATUSES)
+
     def is_own(self, peer: PeerId, namespace: NamespaceId) -> bool:
         """Whether the namespace belongs to the operator of ``peer``."""
         node = self._projection.node(peer)

@@ -27,10 +27,11 @@ class Party(StrEnum):
 class Content(StrEnum):
     """What there is to read."""
 
-    PUBLISHED = "names, labels, selectors, replica counts and policies; accounts and nodes with their addresses"
+    PUBLISHED = "namespaces, kinds, replica counts, placement rules and public names; accounts, nodes and their addresses"
     HIDDEN_NAMES = "names and labels of objects, where the namespace hides them; editors read them too"
     PUBLIC = "public templates; what members say of themselves"
-    PLACES = "nodes, statuses and rounds of replicas"
+    PLACES = "nodes, phases, restarts and rounds of replicas"
+    STATUSES = "messages, exit codes and events of replicas"
     NAMES = "places to which names of services lead, and connections there"
     LOGS = "logs and resource use of replicas"
     SEALED = "confidential templates, exact resources and other sealed objects"
@@ -61,7 +62,8 @@ READERS: Mapping[Content, Mapping[Party, Extent]] = {
     Content.PUBLISHED: _for(*Party),
     Content.HIDDEN_NAMES: _for(Party.VIEWER, Party.HOME, own=(Party.WINNER,)),
     Content.PUBLIC: _for(*(party for party in Party if party is not Party.READER)),
-    Content.PLACES: _for(Party.COORDINATOR, Party.VIEWER, Party.HOME, own=(Party.COMMITTEE, Party.WINNER)),
+    Content.PLACES: _for(Party.COORDINATOR, Party.COMMITTEE, Party.VIEWER, Party.HOME, own=(Party.WINNER,)),
+    Content.STATUSES: _for(Party.VIEWER, Party.HOME, own=(Party.WINNER,)),
     Content.NAMES: _for(Party.WINNER, Party.HOME),
     Content.LOGS: _for(Party.VIEWER, Party.HOME, own=(Party.WINNER,)),
     Content.SEALED: _for(Party.VIEWER, Party.HOME, own=(Party.WINNER,)),
@@ -121,7 +123,7 @@ REQUESTS: Mapping[str, Collection[Content]] = {
     "round/2": TAKEN,
     "status/1": TAKEN,
     # within an organisation
-    "guests/1": (Content.LENDING, Content.PLACES),
+    "guests/1": (Content.LENDING, Content.PLACES, Content.STATUSES),
     "roles/1": (Content.ROLES,),
     "site-logs/1": (Content.LOGS,),
     "usage-sums/1": (Content.LENDING, Content.HOURS),
@@ -160,7 +162,7 @@ REQUESTS: Mapping[str, Collection[Content]] = {
     "use/2": (Content.LOGS,),
     "containers/1": (Content.LOGS,),
     "words/1": (Content.LOGS,),
-    "view/1": (Content.SEALED, Content.PLACES),
+    "view/1": (Content.SEALED, Content.PLACES, Content.STATUSES),
 }
 
 
@@ -212,7 +214,7 @@ KINDS: Mapping[str, Content] = {
     "GitSource": Content.SEALED,
     "HorizontalPodAutoscaler": Content.SEALED,
     "Ingress": Content.SEALED,
-    "Instance": Content.PLACES,
+    "Instance": Content.STATUSES,
     "KeyEpoch": Content.PUBLISHED,
     "Lease": Content.PUBLISHED,
     "PersistentVolume": Content.PUBLISHED,

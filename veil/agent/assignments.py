@@ -9,7 +9,7 @@ from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.runtime_classes import RUNC_ALONE, RuntimeClasses
 from veil.agent.plan.spec import InstancePlan, LogPaths, Planned, Surroundings, plan_instance
 from veil.agent.plan.updates import plan_with_updates
-from veil.agent.status import in_full, same, without_names
+from veil.agent.status import in_full, same
 from veil.agent.volumes.directories import Volumes
 from veil.errors import NotFound
 from veil.rollout.names import instance_name
@@ -80,11 +80,8 @@ class Assignments:
         self._in_full.pop(key, None)
 
     def publish(self, key: ReplicaKey, status: InstanceStatus, *, said: str = "") -> None:
-        """Reports an Instance's status, without a word of a template that is not public. ``said``: the runtime's own words."""
-        desired = self._desired.get(key)
+        """Reports an Instance's status. ``said``: the runtime's own words, which go into its details."""
         self._in_full[key] = in_full(status, said)
-        if desired is None or not desired.public:
-            status = without_names(status)
         before = self.statuses.get(key)
         self.statuses[key] = status
         if not same(before, status):

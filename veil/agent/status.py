@@ -62,44 +62,15 @@ OUT_OF_MEMORY = "OOMKilled, for lack of memory"
 """Only the readers of an Instance's logs get these words."""
 
 PLAIN_WORDS = {
-    BACKOFF_LIMIT_EXCEEDED: "a container has reached its limit of failures",
-    CONTAINER_CREATING: "a container is being created",
-    CONTAINER_ERROR: "a container cannot be created or started; its home nodes show why",
-    CRASH_LOOP: "a container keeps exiting; each restart waits longer",
     ERROR: "a container has failed and will not be restarted",
-    IMAGE_LIST_MISSING: "the node does not have the cluster's list of allowed images yet",
-    IMAGE_NOT_ALLOWED: "the cluster does not allow an image",
-    IMAGE_NOT_SIGNED: "no signer that the cluster trusts has signed an image; its home nodes show who is expected",
-    IMAGE_NOT_VERIFIED: "the signatures of an image cannot be verified; its home nodes show why",
-    IMAGE_REFUSED_BY_NODE: "its node does not accept an image's signatures; its home nodes show who is expected",
-    IMAGE_PULL: "an image cannot be fetched; its home nodes show why",
-    GPU_UNAVAILABLE: "no GPU is available on this node",
-    EVICTED: "it was stopped because it used too much of its node's disk",
-    DATASET_REFUSED: "the rules of a dataset's site refuse it; its home nodes show why",
-    DEADLINE_EXCEEDED: "it ran past its deadline and was stopped",
-    DISK_PRESSURE: "a container waits: the node's disk is full",
-    INITIALIZING: "an init container runs; the others wait for it",
-    LOST: "a container is gone and will not be restarted",
     NODE_LOST: "its node was cut off, and has stopped it",
-    NOT_READY: "a container runs; its readiness probe does not succeed",
-    NOT_STARTED: "a container runs; its startup probe or its postStart has not succeeded yet",
     OBJECT_MISSING: "an object that it refers to is missing in its namespace",
-    PULLING: "an image is being fetched",
-    RESTARTING: "a container has exited and is being restarted",
-    RUNTIME_CLASS_UNAVAILABLE: "its node does not offer the runtime class that it asks for",
     RUNTIME_UNAVAILABLE: "the node's container runtime does not answer; running containers keep running",
-    UNHEALTHY: "a container is being stopped: a probe or its postStart failed",
-    VOLUME_UNAVAILABLE: "a volume is not available on this node",
     WAITING_FOR_CLAIM: "a PersistentVolumeClaim that it names is not bound to its node yet",
     WAITING_FOR_COORDINATOR: "its node was unreachable: a coordinator has to confirm that no other node runs it",
-    HOST_FORBIDDEN: "it asks to see what else runs on its node, which the operator does not allow",
-    NETWORK_FORBIDDEN: "it asks for host ports or the host network, which the operator does not allow",
-    NETWORK_UNAVAILABLE: "a network is not available on this node",
-    POD_FAILURE_POLICY: "a container has failed permanently",
-    PORT_TAKEN: "another instance on its node uses a port that it publishes",
     INVALID_TEMPLATE: "the template cannot be run; apply the manifest again",
 }
-"""These messages stand for the full ones where a template is not public."""
+"""The messages of reasons that concern no single container."""
 
 Phase = Literal["Pending", "Creating", "Running", "Succeeded", "Failed", "Terminating"]
 
@@ -237,11 +208,6 @@ def invalid_template(now_s: float) -> InstanceStatus:
 def evicted(message: str, now_s: float) -> InstanceStatus:
     """Returns the status of an Instance that was ended for the disk's sake, and is not started again."""
     return InstanceStatus(phase="Failed", reason=EVICTED, message=message[:REASON_MAX_CHARS], observed_s=int(now_s))
-
-
-def without_names(status: InstanceStatus) -> InstanceStatus:
-    """Returns the status with a message that says nothing of the template."""
-    return msgspec.structs.replace(status, message=PLAIN_WORDS.get(status.reason, ""))
 
 
 def in_full(status: InstanceStatus, said: str) -> str:

@@ -1,7 +1,7 @@
 """The node's API has listeners: TLS for people and tools, unix sockets for this machine and for the controllers.
 
 All listeners show one store. The controllers' listener is narrower (only what this node is in charge of) and wider (Instances
-can be made and removed there, status written).
+can be made and removed there, also those of other organisations, and status written).
 """
 
 import asyncio
@@ -10,6 +10,7 @@ import socket
 import ssl
 import stat
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from aiohttp import web
@@ -21,6 +22,7 @@ from veil.api.access import authentication
 from veil.api.access.access_log import noting
 from veil.api.access.read_only_accounts import Guest, looking_only
 from veil.api.access.role_writes import RoleWrites
+from veil.api.access.viewed_store import viewed_store
 from veil.api.app import application
 from veil.api.kubernetes.evictions import PodEvictions
 from veil.api.metrics.loop_lag import measure_lag
@@ -46,10 +48,9 @@ class ApiServer:
         self._sources = sources
         self._access_log = access_log
         self._restarts = PodRestarts(sources.store, sources.execs, sources.clock)
-        roles = RoleWrites(
+        self._roles = RoleWrites(
             store=sources.store, clock=sources.clock, random=sources.random, book=sources.role_book, authorizer=sources.authorizer
         )
-        self._verbs = Verbs(sources.store, sources.writer, sources.clock, sources.random, roles)
         self._closing = watches.Signal()
         self._controllers: list[Backend] = []
         self._runners: list[web.AppRunner] = []
@@ -121,10 +122,12 @@ class ApiServer:
 
     def _backend(self, caller: Caller) -> Backend:
         sources = self._sources
+        if not caller.controllers:
+            sources = replace(sources, store=viewed_store(sources.store, sources.may_view))
         return Backend(
             caller=caller,
             sources=sources,
-            verbs=self._verbs,
+            verbs=Verbs(sources.store, sources.writer, sources.clock, sources.random, self._roles),
             restarts=self._restarts,
             evictions=PodEvictions(sources.store, sources.drainer, sources.clock),
             closing=self._closing.next,

@@ -45,6 +45,8 @@ class ApiSources:
     authenticators: Sequence[Authenticator] = ()
     """The TLS listener asks them in turn about each token that is not the node's own."""
     authorizer: Authorizer = field(default_factory=Authorizer)
+    may_view: Callable[[str], bool] = lambda namespace: True
+    """True if people and tools see the namespace's Instances and events here."""
     role_book: Callable[[], RoleBook | None] = lambda: None
     organisation: Callable[[], str] = str
     """Returns the name of the node's organisation."""

@@ -128,6 +128,9 @@ class NodeView:
     def homes(self, object_id: ObjectId) -> tuple[PeerId, ...]:
         return self._named_homes(object_id) or ()
 
+    def shows_replicas(self, peer: PeerId, object_id: ObjectId) -> bool:
+        return self.access.shows_replicas(peer, namespace_of(object_id))
+
     def may_be_home(self, object_id: ObjectId, peer: PeerId) -> bool:
         """True if ``peer`` is a home node of a workload that exists, or would be for all that is known here."""
         row = self._projection.object(KINDS["Workload"], object_id)

@@ -104,6 +104,10 @@ class ClusterView(Protocol):
         """Returns the name of the present life of the object's namespace (:mod:`veil.store.name_reuse`)."""
         ...
 
+    def shows_replicas(self, peer: PeerId, object_id: ObjectId) -> bool:
+        """True if ``peer`` is a home node of the object's namespace, or its operator may view that."""
+        ...
+
     def homes(self, object_id: ObjectId) -> tuple[PeerId, ...]:
         """Returns the home nodes of the object's namespace, as far as they are known."""
         ...

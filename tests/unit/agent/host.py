@@ -117,7 +117,6 @@ def instance(number: int = 1, *, command: Iterable[str] = ("serve",), generation
         workload=f"w{number}",
         spec={"containers": [container], **template},
         resources=Resources(containers={"main": ContainerResources(cpu_milli=50, memory_bytes=1 << 20)}),
-        public=True,
     )
 
 

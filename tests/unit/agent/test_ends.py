@@ -1,7 +1,6 @@
 """The agent remembers how each container has ended."""
 
 import asyncio
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -31,9 +30,8 @@ async def test_each_container_has_its_own_count_and_end_over_a_restart_of_the_no
     await host.until(lambda: ends(host) == [(2, "Error"), (0, None)], 60)
 
 
-@pytest.mark.parametrize("public", [True, False])
-async def test_only_readers_of_logs_learn_of_the_lack_of_memory(host: Host, public: bool) -> None:
-    host.want(replace(host.instance(restartPolicy="Never"), public=public))
+async def test_only_readers_of_logs_learn_of_the_lack_of_memory(host: Host) -> None:
+    host.want(host.instance(restartPolicy="Never"))
     await host.until(lambda: bool(host.running()), 30)
     host.machine.oom(host.id())
     await host.until(lambda: host.status().phase == "Failed", 30)

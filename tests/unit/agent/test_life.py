@@ -392,18 +392,17 @@ async def test_no_figure_in_status_or_log(host: Any, caplog: pytest.LogCaptureFi
     assert "too low" in caplog.text
 
 
-async def test_a_template_of_others_is_not_quoted(host: Any) -> None:
+async def test_the_owner_is_told_which_image_is_missing(host: Any) -> None:
     host.machine.missing_images.add("app:1")
-    host.want(replace(host.instance(), public=False))
+    host.want(host.instance())
     await host.until(lambda: host.status().reason == "ImagePullBackOff")
-    assert host.status().message == "an image cannot be fetched; its home nodes show why"
     assert list(host.agent.words().values()) == [("ImagePullBackOff", "image app:1: not found")]
 
 
 async def test_the_owner_is_told_the_runtime_s_own_words(host: Any) -> None:
     said = "OCI runtime create failed: " + "unable to start container process: " * 9 + 'exec: "/nope": no such file or directory'
     host.machine.fail_next("start", ContainerFailed(said))
-    host.want(replace(host.instance(), public=False))
+    host.want(host.instance())
     await host.until(lambda: host.status().reason == "ContainerError")
     assert "nope" not in host.status().message
     ((reason, words),) = host.agent.words().values()

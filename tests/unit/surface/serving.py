@@ -205,7 +205,11 @@ def _bound(world: World) -> Bound:
 async def _audited(node: FakeNode, world: World) -> None:
     kept = Mock(find=lambda *_: example(inspect.type_info(Transcript), count(1)), find_leaf=lambda _: _bound(world))
     auditing = Auditing(
-        local=Mock(view=world.projection), access=world.view.access, mesh=world.mesh, transcripts=kept, bindings=list
+        local=Mock(view=world.projection, peer=_bound(world).leaf.peer),
+        access=world.view.access,
+        mesh=world.mesh,
+        transcripts=kept,
+        bindings=list,
     )
     (row,) = world.projection.log(3)
     found = Report((Result("evaluation", CheckState.LIE, "another result", (world.identity.peer_id,)),))

@@ -41,11 +41,7 @@ _SIGNS = re.compile(r"[^A-Za-z0-9]+", re.ASCII)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DesiredInstance:
-    """One Instance bound to this node. ``spec`` is the Workload's template as admission defaulted it.
-
-    ``public``: everybody may read the template, so status messages may name its images and containers. Not so by default:
-    coordinators, who read the status, must not learn a confidential template from it.
-    """
+    """One Instance bound to this node. ``spec`` is the Workload's template as admission defaulted it."""
 
     key: ReplicaKey
     namespace: str
@@ -59,7 +55,6 @@ class DesiredInstance:
     read."""
     line: str = ""
     """Ends the names of those directories' folders (:func:`veil.wire.claims.home_name`)."""
-    public: bool = False
     own: bool = False
     """True if its namespace belongs to this node's operator, who may have of the machine what others are not given."""
     reserved: bool = False

@@ -159,7 +159,6 @@ def desired_instances(
             resources=resources,
             uid=envelope.uid.hex() if envelope else "",
             line=projection.life(binding.object_id).line,
-            public=bool(envelope and envelope.body and not envelope.template),
             own=owns(binding.object_id),
             reserved=binding.state == "reserved",
             starts=permit(key) == "start"

@@ -72,7 +72,7 @@ REVOKED = "its node lacks the proof that it holds the replica, or is outside the
 class InstanceReports:
     """Implements placement's ReportPort over the object store.
 
-    ``shows`` says whether this node keeps a workload's Instances. It does not know the status of other workloads.
+    ``shows`` says whether this node keeps a workload's Instances. The workload has a status only if it also ``may_view`` them.
     """
 
     def __init__(
@@ -82,6 +82,7 @@ class InstanceReports:
         clock: Clock,
         *,
         shows: Callable[[ObjectId], bool] = lambda workload_id: True,
+        may_view: Callable[[ObjectId], bool] = lambda workload_id: True,
         is_home: Callable[[ObjectId], bool] = lambda workload_id: True,
         settings: PlacementSettings = LAN,
     ) -> None:
@@ -90,6 +91,7 @@ class InstanceReports:
         self._view = NodeView(projection, key_epoch=lambda: None)
         self._clock = clock
         self._shows = shows
+        self._may_view = may_view
         self._is_home = is_home
         self.incomplete: set[ReplicaKey] = set()
         """The Pods with ``once`` whose newest status waits for the report of their containers: clients get both together."""
@@ -514,7 +516,7 @@ class InstanceReports:
     def _status_kind(self, workload_id: ObjectId) -> Literal["departed", "shown", "withheld"]:
         if owner_has_departed(self._projection, workload_id):
             return "departed"
-        return "shown" if self._shows(workload_id) else "withheld"
+        return "shown" if self._shows(workload_id) and self._may_view(workload_id) else "withheld"
 
     def refresh_workloads(self) -> None:
         """Recomputes the status of every workload that has changed, or one of whose Instances has."""

@@ -78,7 +78,13 @@ def make_cluster_state(base: Foundation, circles: Circles) -> ClusterState:
     view = NodeView(projection, circles.key_epoch)
     viewpoint = Viewpoint(base.identity.peer_id, projection, view, circles)
     reports = InstanceReports(
-        store, projection, base.clock, shows=viewpoint.shows, is_home=viewpoint.is_home, settings=PRESETS[settings.preset]
+        store,
+        projection,
+        base.clock,
+        shows=viewpoint.shows,
+        may_view=viewpoint.may_view,
+        is_home=viewpoint.is_home,
+        settings=PRESETS[settings.preset],
     )
     reports.on_incomplete = partial(circles.wake, Duty.CONTAINERS)
     events = ChainEvents(reports.events, base.clock, operator=chain.operator, host=settings.name, name=viewpoint.name_of)

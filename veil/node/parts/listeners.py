@@ -17,6 +17,7 @@ from veil.node.parts.upkeep import Upkeep
 from veil.node.timelock_queue import TimelockQueue
 from veil.node.trial_terms import ClusterTerms
 from veil.types import Obj
+from veil.wire.objects import namespace_id
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -47,6 +48,7 @@ def make_listeners(core: CoreParts, capabilities: Sequence[Capability], health: 
         drafts=PolicyDrafts(chain, state.projection, state.mesh),
         schedule=TimelockQueue(chain, state.projection, base.clock),
         trial_terms=ClusterTerms(state.view, base.identity.peer_id),
+        may_view=lambda namespace: state.view.access.shows_replicas(base.identity.peer_id, namespace_id(namespace)),
         lacks=health.readiness.lacks,
         is_outdated=lambda: bool(state.follower.problem),
         pids=pids,

@@ -48,6 +48,10 @@ class Viewpoint:
         """True if this node is a home node of the workload."""
         return self.peer in self.view.homes(workload)
 
+    def may_view(self, workload: ObjectId) -> bool:
+        """True if this node's users may see how the workload's replicas fare."""
+        return self.view.shows_replicas(self.peer, workload)
+
     def may_show(self, workload: ObjectId) -> bool:
         """True if this node shows the workload's replicas while another node coordinates it."""
         return self.view.may_be_home(workload, self.peer) or self.circles.views(workload)

@@ -14,7 +14,7 @@ from typing import Any
 
 from veil.access.access import Access
 from veil.access.table import Content, Party
-from veil.errors import DigestMismatch, InvalidInput, NotFound, VeilError
+from veil.errors import DigestMismatch, Forbidden, InvalidInput, NotFound, VeilError
 from veil.identity import peer_id_text
 from veil.mesh.ports import Mesh, PeerState
 from veil.placement.audit import CheckState, Evidence, Report, audit
@@ -92,7 +92,7 @@ class Auditing:
     async def transcript(self, name: str, *, leaf: str = "") -> Obj:
         """Returns what this node itself keeps of the placement, in canonical encoding (base64).
 
-        Raises NotFound, InvalidInput, DigestMismatch.
+        Raises NotFound, Forbidden, InvalidInput, DigestMismatch.
         """
         row, batch, index, _ = await self._leaf_of(name, leaf)
         bound = self._own_bound(Digest(batch.leaves[index])) if batch else None
@@ -103,6 +103,11 @@ class Auditing:
                     transcripts[role] = transcript
         if bound is None:
             raise NotFound(f"this node has no record of placement {name}", hint="ask the node that coordinated or runs it")
+        if not self._may_show(bound):
+            raise Forbidden(
+                f"placement {name} is of a namespace that this node may not view",
+                hint=f"its operator finds the files transcripts/{bound.leaf.round.hex()}.* in the node's directory",
+            )
         return {
             "placement": _name_of(row, index) if leaf else name,
             "shard": row.shard,
@@ -292,17 +297,22 @@ class Auditing:
             "liars": [self._describe_node(peer) for peer in report.liars],
         }
         if bound is not None:
+            document |= {"checked": bound.leaf.checked, "round": bound.leaf.round.hex(), "epoch": bound.leaf.epoch}
+        if bound is not None and self._may_show(bound):
             row = self._local.view.object(KINDS["Workload"], ObjectId(bound.leaf.object_id))
             envelope = envelope_of(row) if row is not None else None
             document |= {
                 "workload": f"{envelope.namespace}/{self._name_of(envelope)}" if envelope else bound.leaf.object_id.hex(),
                 "replica": bound.leaf.replica,
-                "checked": bound.leaf.checked,
-                "round": bound.leaf.round.hex(),
-                "epoch": bound.leaf.epoch,
                 "winner": self._describe_node(PeerId(bound.leaf.peer)),
             }
         return document
+
+    def _may_show(self, bound: Bound) -> bool:
+        """True if this node's users may learn which replica was placed. Every committee member still checks the placement."""
+        own, winner = self._local.peer, PeerId(bound.leaf.peer)
+        is_host = own == winner or self._access.are_siblings(own, winner)
+        return is_host or self._local.view.shows_replicas(own, ObjectId(bound.leaf.object_id))
 
     def _describe_node(self, peer: PeerId) -> Obj:
         node = next((row for row in self._local.view.nodes() if row.peer == peer), None)

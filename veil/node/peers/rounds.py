@@ -43,11 +43,13 @@ class MeshRounds:
         mesh.serve(ROUNDS, self._serve)
 
     async def rounds(self, namespace: str, workload: str) -> list[Obj]:
-        """Returns the workload's rounds, the newest first.
+        """Returns the workload's rounds, the newest first; none on a node that may not view it.
 
         The rounds of a coordinator that does not answer, or has restarted, are missing.
         """
         workload_id = self._view.workload_id(namespace, workload)
+        if not self._view.shows_replicas(self._identity.peer_id, workload_id):
+            return []
         others = [peer for peer in self._coordinators(workload_id) if peer != self._identity.peer_id]
         answers = await asyncio.gather(*(self._ask(peer, workload_id) for peer in others))
         notes = [(self._identity.peer_id, note) for note in self._own_notes(workload_id)]

@@ -1,6 +1,6 @@
 """Exchanges failure details with nodes before 0.9.0. Later releases send them in the status record.
 
-The public status of a sealed template omits the error texts ("words") of the runtime and of the image registry.
+A status itself omits the error texts ("words") of the runtime and of the image registry.
 """
 
 import asyncio

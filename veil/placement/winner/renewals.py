@@ -19,6 +19,7 @@ from veil.placement.log.bindings import is_bound
 from veil.placement.log.leaves import PROOFS_REMEMBERED
 from veil.placement.settings import SILENT_LEASES
 from veil.placement.winner.endorsements import claim_of
+from veil.placement.winner.outlines import outline_of
 from veil.store.journal import Binding
 from veil.types import PeerId, ReplicaKey, Shard, rfc3339
 from veil.wire.peers.status import StatusDetails, StatusRecord
@@ -114,17 +115,18 @@ class RenewalSchedule:
         self._ends.pop(key, None)  # it is here again
         self._due_s[key] = self._next_s()
         record, shard = self._record(binding), Shard(bound_of(binding.bound).shard)
-        homes, public = self.local.view.homes(key.object_id), replace(record, details=None)
-        return [SendStatus(peer, key, record if peer in homes else public) for peer in self._receivers(shard, key)]
+        return [SendStatus(peer, key, self._readable(peer, key, record)) for peer in self._receivers(shard, key)]
 
     def record_for(self, peer: PeerId, binding: Binding) -> StatusRecord:
         """Returns as much of a binding's present record as ``peer`` may read."""
-        record = self._record(binding)
-        return record if peer in self.local.view.homes(binding.object_id) else replace(record, details=None)
+        return self._readable(peer, binding.key, self._record(binding))
 
     def public_record(self, binding: Binding) -> StatusRecord:
-        """Returns a binding's present record without what only home nodes read."""
-        return replace(self._record(binding), details=None)
+        """Returns a binding's present record as a node of any organisation may read it."""
+        return outline_of(self._record(binding))
+
+    def _readable(self, peer: PeerId, key: ReplicaKey, record: StatusRecord) -> StatusRecord:
+        return record if self.local.view.shows_replicas(peer, key.object_id) else outline_of(record)
 
     def _record(self, binding: Binding) -> StatusRecord:
         """Returns the binding's record, which keeps its number while nothing changes."""
@@ -201,9 +203,9 @@ class RenewalSchedule:
 def _with_notice(
     status: InstanceStatus, details: StatusDetails, deadline_s: int, why: str
 ) -> tuple[InstanceStatus, StatusDetails]:
-    """Adds a notice to a status. Only home nodes learn its cause, and a replica that is not ready keeps its own reason."""
+    """Adds a notice to a status. Its cause is in the details, and a replica that is not ready keeps its own reason."""
     notice = f"its node ends it by {rfc3339(deadline_s)}"
-    public = "; ".join(filter(None, (notice, status.message)))[:REASON_MAX_CHARS]
+    brief = "; ".join(filter(None, (notice, status.message)))[:REASON_MAX_CHARS]
     in_full = "; ".join(filter(None, (f"{notice}: {why}", details.message or status.message)))[:REASON_MAX_CHARS]
     reason = status.reason if status.reason and not status.ready else reasons.UNDER_NOTICE
-    return replace(status, reason=reason, message=public), replace(details, message=in_full)
+    return replace(status, reason=reason, message=brief), replace(details, message=in_full)

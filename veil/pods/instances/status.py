@@ -127,7 +127,7 @@ def waiting_report(reason: str, message: str, record: PodRecord, now_s: float) -
     status = InstanceStatus(
         phase="Creating" if record.pod_has_begun or record.restarts or reason == plain.CONTAINER_ERROR else "Pending",
         reason=reason,
-        message=(message or plain.PLAIN_WORDS[reason])[:REASON_MAX_CHARS],
+        message=(message or plain.PLAIN_WORDS.get(reason, ""))[:REASON_MAX_CHARS],
         restarts=record.restarts,
         observed_s=int(now_s),
     )

@@ -57,7 +57,6 @@ class _Member:
     namespace: str
     workload: str
     own: bool
-    public: bool
     network: Network | None
 
 
@@ -103,7 +102,7 @@ class PodNetworks:
         Raises InvalidInput for a malformed template; ContainerFailed and RuntimeUnavailable may pass.
         """
         network = asked_network(desired)
-        member = _Member(desired.key, desired.namespace, desired.alias or desired.workload, desired.own, desired.public, network)
+        member = _Member(desired.key, desired.namespace, desired.alias or desired.workload, desired.own, network)
         try:
             async with self._writing:
                 await self._refresh()
@@ -137,11 +136,10 @@ class PodNetworks:
 
     def notice(self, key: ReplicaKey) -> str:
         """Returns what an Instance's owner should know of its connections; empty for nothing."""
-        member, refused = self._members.get(key.text), self._gateway.gateway.refused
+        refused = self._gateway.gateway.refused
         for called in self._asked.get(key.text, ()):
-            if member is not None and called in refused:
-                name = f"the name {called.rpartition('/')[2]}" if member.public else "a name that it asks for"
-                return f"{name} leads nowhere: {refused[called]}"
+            if key.text in self._members and called in refused:
+                return f"the name {called.rpartition('/')[2]} leads nowhere: {refused[called]}"
         return self._overruled.get(key.text, "")
 
     async def run(self) -> None:

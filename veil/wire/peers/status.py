@@ -18,7 +18,7 @@ STATUS = "status/1"
 
 
 class StatusDetails(Message, frozen=True, tag="veil/status-details.1"):
-    """Holds the part of a status that only home nodes get, because it shows something of the template."""
+    """Holds the part of a status that only home nodes and viewers get, because it shows something of the template."""
 
     message: Reason = ""
     """The status' message with the runtime's or the registry's own words."""

@@ -394,7 +394,7 @@ async def test_only_bound_replicas_run(world: World) -> None:
     (promised,) = desired_instances([binding(state="reserved")], world.projection, caught_up=True).values()
     assert promised.reserved
     ((key, desired),) = desired_instances([binding()], world.projection, caught_up=True).items()
-    assert (key.object_id, desired.spec, desired.resources, desired.public) == (HELLO, TEMPLATE, FIGURES, True)
+    assert (key.object_id, desired.spec, desired.resources) == (HELLO, TEMPLATE, FIGURES)
     assert not desired.reserved
 
 
@@ -426,18 +426,10 @@ async def test_a_template_is_read_once_and_forgotten_with_its_binding(world: Wor
     assert specs(binding(template=encode(Body(spec={"template": other})))) == [other]
 
 
-async def test_an_envelope_that_is_none_makes_the_template_a_secret(world: World) -> None:
+async def test_an_envelope_that_is_none_stops_no_replica(world: World) -> None:
     world.anchor("Workload", HELLO, b"garbage", generation=2)
     ((_, desired),) = desired_instances([binding()], world.projection, caught_up=True).items()
-    assert not desired.public
-
-
-async def test_a_confidential_template_beside_a_public_strategy_is_a_secret(world: World) -> None:
-    envelope = msgspec.structs.replace(await world.workload(), template=bytes(32))
-    world.anchor("Workload", HELLO, encode(envelope), generation=2)
-    ((_, desired),) = desired_instances([binding()], world.projection, caught_up=True).items()
-    assert envelope.body
-    assert not desired.public
+    assert desired.spec == TEMPLATE
 
 
 async def test_what_is_the_operators_own(world: World) -> None:

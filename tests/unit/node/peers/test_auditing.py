@@ -38,6 +38,8 @@ class Scene:
     async def __aenter__(self) -> "Scene":
         await self.cluster.__aenter__()
         workload = await self.place()
+        for member in self.cluster.members:
+            member.service.local.view.home_peers = (member.peer,)
         self.audits = [
             Auditing(
                 local=m.service.local,
@@ -99,6 +101,19 @@ async def test_a_member_gathers_everything_and_evaluates_again(scene: Scene) -> 
             assert len(report["checks"]) == 13
             assert (report["workload"], report["replica"], report["round"]) == ("team/web", 0, scene.round.hex())
             assert report["winner"]["node"] == scene.cluster.members[0].projection.node(scene.winner.peer).name
+
+
+async def test_a_stranger_checks_a_placement_and_learns_of_the_replica_only_as_its_host(scene: Scene) -> None:
+    async with scene:
+        for member in scene.cluster.members[:3]:
+            member.service.local.view.home_peers = ()
+            member.transcripts.keep_leaf(scene.leaf, scene.bound)
+            report = await scene.audit(member)
+            assert check(report, "decision")["state"] == "ok"
+            assert bool(report.keys() & {"workload", "replica", "winner"}) == (member is scene.winner)
+            if member is not scene.winner:
+                with pytest.raises(Forbidden, match="may not view"):
+                    await scene.audits[member.number].transcript(scene.name)
 
 
 class SignedScene(Scene):

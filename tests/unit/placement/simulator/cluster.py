@@ -82,6 +82,9 @@ class View:
     def life(self, object_id):
         return self._projection.life(object_id).name
 
+    def shows_replicas(self, peer, object_id):
+        return peer in self.homes(object_id)
+
     def homes(self, object_id):
         return self.home_peers
 

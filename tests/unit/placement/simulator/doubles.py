@@ -281,11 +281,12 @@ class SimpleCapacity:
 class Reports:
     def __init__(self):
         self.shown, self.ended, self.history = {}, [], []
-        self.holders, self.details = {}, {}
+        self.holders, self.details, self.restarts = {}, {}, []
 
     def report(self, object_id, generation, replica, status, bound=None):
         self.shown[object_id, generation, replica] = (status, bound)
         self.history.append(status.reason)
+        self.restarts.append(status.restarts)
 
     def report_held(self, holder, status, details):
         self.holders[holder.key], self.details[holder.key] = holder.peer, details
@@ -587,6 +588,9 @@ class StaticView:
 
     def life(self, object_id):
         return b""
+
+    def shows_replicas(self, peer, object_id):
+        return peer in self.homes(object_id)
 
     def homes(self, object_id):
         return self.home_peers.get(object_id, ())

@@ -64,7 +64,7 @@ def views_after_faults(seed):
         world.report(restarts)
         world.pass_s(0.5)
     world.pass_s(5)
-    views = [[int(reason) for reason in node.reports.history if reason.isdigit()] for node in world.nodes]
+    views = [list(filter(None, node.reports.restarts)) for node in world.nodes]
     return world, [view for view in views if view]
 
 
@@ -75,6 +75,22 @@ def test_all_views_converge_and_none_goes_back(seed):
     assert [sorted(view) for view in views] == views
     details = {node: node.reports.details[world.key].message for node in world.nodes if node.reports.details.get(world.key)}
     assert details == {world.home: f"run {CHANGES}"}
+
+
+def test_only_home_nodes_and_viewers_get_more_than_an_outline():
+    world = Reporting()
+    holder, renewals = world.holder, world.holder.core.renewals
+    (binding,) = holder.journal.bindings.all()
+    viewer = next(effect.peer for effect in renewals.renew(binding) if effect.peer != world.home.peer)
+    holder.view.shows_replicas = lambda peer, workload: peer in (viewer, world.home.peer)
+    whole = InstanceStatus(phase="Creating", reason="Okapi", message="okapi", restarts=2, exit_code=3, started_s=4, observed_s=5)
+    outline = InstanceStatus(phase="Creating", restarts=2, observed_s=5)
+    holder.core.status_changed(world.key, whole)
+    sent = [(effect.peer, effect.record) for effect in renewals.renew(binding)]
+    sent += [(peer, renewals.record_for(peer, binding)) for peer in world.by_peer]
+    for peer, record in [*sent, (None, renewals.public_record(binding))]:
+        expected = (whole, StatusDetails()) if peer in (viewer, world.home.peer) else (outline, None)
+        assert (record.report.status, record.details) == expected
 
 
 def test_twin_that_ignores_the_numbers(monkeypatch):

@@ -62,7 +62,7 @@ class StoredObjects:
         self.writes += 1
 
 
-def instance(namespace: str, workload: str = "web", *, own: bool = False, public: bool = False, **spec: Any) -> DesiredInstance:
+def instance(namespace: str, workload: str = "web", *, own: bool = False, **spec: Any) -> DesiredInstance:
     return DesiredInstance(
         key=ReplicaKey(object_id(namespace, workload), Generation(1), 0),
         namespace=namespace,
@@ -70,7 +70,6 @@ def instance(namespace: str, workload: str = "web", *, own: bool = False, public
         spec={"containers": [{"name": "main"}], "network": "bridge"} | spec,
         resources=Resources(containers={}),
         own=own,
-        public=public,
     )
 
 

@@ -18,7 +18,7 @@ from veil.services.state import Service, Space
 from veil.settings.groups import KubernetesSettings
 from veil.types import ClusterId, Obj
 
-A, B = instance("a"), instance("b", public=True)
+A, B = instance("a"), instance("b")
 
 
 class NetworkNode:
@@ -121,11 +121,11 @@ async def test_a_namespace_with_unread_policies_reaches_nothing_outside(node: Ne
     assert "ipBlock" in str(node.api.of(NETWORK_POLICIES)[new.key.text])
 
 
-async def test_the_owner_hears_why_a_name_leads_nowhere_and_a_confidential_one_is_not_named(node: NetworkNode) -> None:
+async def test_the_owner_hears_why_a_name_leads_nowhere(node: NetworkNode) -> None:
     assert node.networks.notice(A.key) == ""
     await node.hear(GatewayReport(asked={A.key.text: ("a/db/db-0", "a/portless"), B.key.text: ("b/portless",)}))
     assert "a/db/db-0" in node.routes
-    assert node.networks.notice(A.key) == f"a name that it asks for leads nowhere: {NO_PORTS}"
+    assert node.networks.notice(A.key) == f"the name portless leads nowhere: {NO_PORTS}"
     assert node.networks.notice(B.key) == f"the name portless leads nowhere: {NO_PORTS}"
 
 

@@ -41,7 +41,7 @@ def test_an_instance_is_one_stopped_object_with_its_marks(kind: str) -> None:
     for obj in (controller, controller["spec"]["template"], *objects.secrets):
         assert marks.instance_of(obj) == desired.key
         assert marks.instance_labels(desired.key).items() <= obj["metadata"]["labels"].items()
-    assert objects_of(replace(desired, reserved=True, starts=False, runs=False, public=True), HERE) == objects
+    assert objects_of(replace(desired, reserved=True, starts=False, runs=False), HERE) == objects
 
 
 @pytest.mark.parametrize(("template", "label"), [({}, "true"), ({"fencing": "lease"}, "true"), ({"fencing": "none"}, None)])

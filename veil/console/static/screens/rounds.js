@@ -43,7 +43,7 @@ const Round = ({ name }) => {
   const rounds = usePolled(workload && `${API}/namespaces/${namespace}/workloads/${workload}/rounds`, 60_000);
   const epoch = useAll("keyepochs").list.find(({ spec }) => spec.epoch === audit?.epoch);
   const noted = rounds.find(({ round }) => round === audit.round);
-  return html`<h1>${audit?.round ? `Round ${audit.round.slice(0, 8)} placed ${audit.workload}` : `Placement ${name}`}</h1>
+  return html`<h1>${audit?.workload ? `Round ${audit.round.slice(0, 8)} placed ${audit.workload}` : `Placement ${name}`}</h1>
     ${problem && html`<p role="alert" class="bad">${problem}</p>`}${!audit && !problem && html`<p role="status">Checking the placement, and evaluating it again…</p>`}
     ${audit && html`<${Facts} facts=${{
       Verdict: html`<span class=${VERDICTS[audit.verdict]}>${verdict(audit)}</span>`, Replica: audit.replica, Winner: audit.winner && named(audit.winner),
