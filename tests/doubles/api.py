@@ -36,6 +36,7 @@ class FakeWriter:
     def __init__(self, on_deleted: Callable[[Obj], object] | None = None) -> None:
         self.faults: list[VeilError] = []
         self.lacking: set[ReleaseFeature] = set()
+        self.seals = True
         self.applied: list[Obj] = []
         self.deleted: list[Obj] = []
         self.cordoned: list[tuple[str, bool]] = []
@@ -44,6 +45,9 @@ class FakeWriter:
         self.hold.set()
         self._on_deleted = on_deleted
         self._generations: dict[tuple[str, str, str], int] = {}
+
+    def seals_by_default(self) -> bool:
+        return self.seals
 
     def has(self, feature: ReleaseFeature) -> bool:
         return feature not in self.lacking

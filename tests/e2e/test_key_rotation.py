@@ -53,7 +53,7 @@ def test_keys_are_rotated_under_running_workloads(cluster: Cluster, manifest: Ca
     """From an epoch as 0.4.0 makes them to one that seals its marks."""
 
     def run(*, public: int, confidential: int) -> None:
-        cluster.veil("apply", "-f", str(manifest("open", replicas=public)))
+        cluster.veil("apply", "-f", str(manifest("open", replicas=public, extra="  confidential: false")))
         cluster.veil("apply", "-f", str(manifest("closed", replicas=confidential, extra=CONFIDENTIAL)))
         for name in ("open", "closed"):
             cluster.veil("wait", f"workload/{name}", "--for=condition=Available", "--timeout", PATIENCE)

@@ -2,7 +2,7 @@
 
 tests/unit/access has the same for every single question.
 
-One confidential workload runs on the second node, and was applied on the first. The third runs none of it; in a cluster of three
+One sealed workload runs on the second node, and was applied on the first. The third runs none of it; in a cluster of three
 it is in the committee and one of each shard's coordinators, so that it hears whatever a member can.
 """
 
@@ -33,7 +33,6 @@ apiVersion: veil.dev/v1alpha1
 kind: Workload
 metadata: {{name: okapi}}
 spec:
-  confidential: true
   placement: {{nodeSelector: {{kubernetes.io/hostname: {SECOND}}}}}
   template:
     terminationGracePeriodSeconds: 1
@@ -108,6 +107,8 @@ def play_member(cluster: Cluster) -> None:
     assert hits(given(cluster)) == set()
     shown = cluster.veil("get", "workload", "okapi", "-o", "json", at=THIRD).stdout.encode()
     assert not any(needle in shown for needle in NEEDLES)
+    listed = json.loads(cluster.veil("get", "instances", "-A", "-o", "json", at=THIRD).stdout)["items"]
+    assert {one["status"]["node"] for one in listed if one["metadata"]["namespace"] == NAMESPACE} <= {THIRD}
 
 
 def play_candidate(cluster: Cluster) -> None:

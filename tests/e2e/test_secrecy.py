@@ -102,7 +102,7 @@ def test_the_search_finds_a_figure_on_the_chain(tmp_path: Path) -> None:
 
 def test_other_nodes_show_no_resources(cluster: Cluster, manifest: Callable[..., Path]) -> None:
     """On a node that is no home of the namespace, the workload has no requests."""
-    cluster.veil("apply", "-f", str(manifest("shown", memory=str(DEMAND_MEMORY_BYTES))))
+    cluster.veil("apply", "-f", str(manifest("shown", memory=str(DEMAND_MEMORY_BYTES), extra="  confidential: false")))
     try:
         here = cluster.get("workload", "shown")
         assert here["spec"]["template"]["containers"][0]["resources"]["requests"]["memory"]

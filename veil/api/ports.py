@@ -18,6 +18,10 @@ from veil.wire.compatibility import ReleaseFeature
 class ObjectWriter(Protocol):
     """Writes objects whose truth is on the chain. Implemented by :class:`veil.objects.writer.ChainWriter`."""
 
+    def seals_by_default(self) -> bool:
+        """True if the cluster's policy makes new Workloads confidential."""
+        ...
+
     def has(self, feature: ReleaseFeature) -> bool:
         """True if the cluster's least version has the feature."""
         ...

@@ -26,7 +26,7 @@ from veil.api.fields import as_served, check_fields
 from veil.api.guests import GUEST, WithGuests
 from veil.api.kinds import AUTOSCALER, BARE_POD, CLAIM, KINDS, POD, Kind
 from veil.api.kubernetes import pod_names
-from veil.api.kubernetes.as_written import as_written
+from veil.api.kubernetes.as_written import as_written, newly_applied
 from veil.api.kubernetes.defaults import without_empty_context
 from veil.api.kubernetes.job_labels import without_uid_labels
 from veil.api.kubernetes.metadata import changed_notes, merged
@@ -48,6 +48,7 @@ from veil.kube_rules.selectors import Match, dig, lasting, selector
 from veil.kube_rules.strategic import strategic as strategic_merge
 from veil.manifest import earlier_releases
 from veil.manifest.claims import terminating as claim_terminating
+from veil.manifest.confidential import as_undecided, is_undecided, public_warnings, with_confidential
 from veil.manifest.git_sources import unmasked
 from veil.manifest.kubernetes.bare_pods import OF_INSTANCE, workload_name
 from veil.manifest.kubernetes.disruption_budgets import is_unshared
@@ -285,6 +286,7 @@ class Verbs:
         _require_kind(live, options)  # before another manager's fields are reported as conflicts
         applied = unmasked(applied, live)
         new = apply_fields(live, applied, manager=options.manager, force=options.force, now=self._now())
+        new = as_undecided(new) if is_undecided(applied) else new  # it gets the stored value again, and the warning
         if live is not None:
             self._live(caller, target)
             is_export = options.manager == VEIL or bool(applied["metadata"].get("creationTimestamp"))
@@ -433,6 +435,7 @@ class Verbs:
     ) -> Written:
         new = with_annotated_fields(unmasked(new, live), live)
         new = {**new, "metadata": with_own_annotations(new["metadata"], live["metadata"] if live else {})}
+        new, of_sealing = self._decide_sealing(new, live)
         security = PodSecurity(self._store, caller, new["metadata"].get("namespace", ""), as_editor=is_marked(new))
         new = security.marked(new, live)
         if kind.stored == "GitSource":
@@ -472,7 +475,7 @@ class Verbs:
                 warnings += _checked_change(kind, live, admitted, options, self._store)
         elif kind.anchored and live is not None:
             warnings += check_metadata(new, live, form=written_as(kind))
-        warnings += check_pod_rules(new, live, **rules)
+        warnings += check_pod_rules(new, live, **rules) + of_sealing
         warnings += security.check_write(new, live) if kind.anchored and not status_only else ()
         if by_hand and live is not None:
             new["metadata"] = {**new["metadata"], "managedFields": noted(live, new, manager=options.manager, now=self._now())}
@@ -488,6 +491,12 @@ class Verbs:
             return Written(self._shown(caller, kind, self._put(kind, new)), live is None, warnings)
         new, more = await self._anchor(kind, live, new, admitted, notes, insists=options.compares)
         return Written(self._shown(caller, kind, new), live is None, warnings + more)
+
+    def _decide_sealing(self, new: Obj, live: Obj | None) -> tuple[Obj, tuple[str, ...]]:
+        """Returns ``new`` with ``confidential``, and a warning if its template is public without its author having said so."""
+        decided = with_confidential(new, live, by_default=self._writer.seals_by_default())
+        is_unasked = is_undecided(new) or any(map(is_undecided, newly_applied(new, live)))
+        return decided, public_warnings(decided, is_new=live is None) if is_unasked else ()
 
     async def _anchor(
         self, kind: Kind, live: Obj | None, new: Obj, admitted: Admitted | None, notes: ObjectNotes | None, *, insists: bool

@@ -43,7 +43,7 @@ async def report(layout: Layout, namespace: str, name: str) -> None:
     epoch = _epoch(layout, events, blobs)
     envelope, demand = _anchored(namespace, public_name(workload) if workload else name, events, epoch)
     winners = [node for one in instances if (node := one.get("status", {}).get("node"))]
-    public = bool(decode(envelope, Envelope).body)
+    public = not decode(envelope, Envelope).template
     terminal = TerminalWriter(sys.stdout)
     terminal.table(_leaves(instances, events))
     terminal.table(_parts(envelope, demand, epoch, blobs))
@@ -109,14 +109,11 @@ def _parts(envelope: bytes, demand: bytes, epoch: KeyEpoch, blobs: BlobStore) ->
     table = BoxedTable("What was sent", ("PART", "FORM", "SIZE", "SHA-256"))
     table.add_row("name, labels, replicas", "in clear", f"{len(envelope):,} B", "")
     for what, form, digest in (
-        ("image and command", "in clear", workload.body),
+        ("image and command", "sealed" if workload.template else "in clear", workload.template or workload.body),
         ("exact resources", "sealed", workload.resources),
         ("what a replica needs", "ciphertext", decode(demand, DemandEnvelope).demand),
     ):
-        if digest:
-            table.add_row(what, form, f"{len(blobs.read(Digest(digest))):,} B", _short(digest.hex()))
-        else:
-            table.add_row(what, "sealed", "", "")
+        table.add_row(what, form, f"{len(blobs.read(Digest(digest))):,} B", _short(digest.hex()))
     key = PublicKeyEncryptor(blobs.read(Digest(epoch.public_key)), blobs.read(Digest(epoch.encoding)))
     free_bytes = DIFFERENCE_BYTES if key.uses_pads else len(key.telemetry(NOTHING, 0.0))
     table.add_row("what a node has free", "ciphertext", f"{free_bytes:,} B", "new in each round")
@@ -132,7 +129,7 @@ def parties(
     """
     template = "image and command"
     whole = "the decision: which nodes are best or, for several replicas, the order of all that have room"
-    of_committee = "which nodes got an offer" if sealed else whole
+    of_committee = "which nodes got an offer; where each replica runs" if sealed else whole
     of_coordinator = "whether any node fits; all marked nodes (the best, in no order)" if sealed else "the decision"
     table = BoxedTable("What each party saw", ("PARTY", "IN CLEAR", "ENCRYPTED OR HASHED"), lines=True)
     table.add_row("readers of the chain", "name, labels, selectors, policy, number of replicas", "hashes of the rest")

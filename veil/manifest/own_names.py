@@ -31,7 +31,7 @@ WRITTEN_BY_VEIL = {
     *(_STORED, WITHHELD, RESERVED_ONLY, ALIAS, autoscaling.REST),
     *(f"{PREFIX}{kind}" for kind in ("deployment", "statefulset", "daemonset", "job", "pod")),
     *(f"{PREFIX}{name}" for name in ("restartedAt", "annotations-from-git", "supplied", "stopped", "runs-on", "shown-notes")),
-    *(f"{PREFIX}{name}" for name in ("begun-anew", "ending-since", "runs-since", "pod-deleted")),
+    *(f"{PREFIX}{name}" for name in ("begun-anew", "ending-since", "runs-since", "pod-deleted", "to-end")),
 }
 """Users read these annotations back and apply them again, so they are accepted anywhere."""
 

@@ -9,7 +9,7 @@ from collections.abc import Iterable
 
 from msgspec.structs import replace
 
-from veil.manifest.ending import RECORD, WorkOutcome, ended, has_one_try
+from veil.manifest.ending import RECORD, WorkOutcome, ended, has_one_try, is_to_end
 from veil.types import Obj
 from veil.wire.steering import APART, ClaimOrigin, Places, Steering, same_place
 
@@ -52,8 +52,10 @@ def steering_of(spec: Obj, record: WorkOutcome | None = None, places: Places = (
 
 def workload_steering(workload: Obj) -> Steering:
     """Returns what a valid Workload says, with the anchored part of its status."""
-    steering = steering_of(workload["spec"], ended(workload), places_of(workload), restoring_of(workload))
-    return replace(steering, by_claims=goes_by_claims(workload), once=has_one_try(workload["spec"]))
+    spec = workload["spec"]
+    steering = steering_of(spec, ended(workload), places_of(workload), restoring_of(workload))
+    to_end = bool(spec.get("confidential")) and "parallelism" not in spec and is_to_end(spec)
+    return replace(steering, by_claims=goes_by_claims(workload), once=has_one_try(spec), to_end=to_end)
 
 
 def claim_steering(claim: Obj) -> Steering:

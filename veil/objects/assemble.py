@@ -17,7 +17,7 @@ from veil.objects.canonical import without_list_defaults
 from veil.objects.metadata.finalizers import with_deletion
 from veil.objects.metadata.notes import OWN_ANNOTATIONS, SHOWN_NOTES, ObjectNotes, shown_digest, with_notes
 from veil.objects.split import join
-from veil.rollout.names import RUNS_ON, TEMPLATE_GENERATION
+from veil.rollout.names import RUNS_ON, TEMPLATE_GENERATION, TO_END
 from veil.store.rows import ObjectRow
 from veil.types import Obj
 from veil.wire.objects import Body, Envelope, Resources
@@ -85,6 +85,8 @@ def with_spec(
         own[WITHHELD] = ",".join(withheld)
     if envelope.kind == "Workload":
         own[TEMPLATE_GENERATION] = str(row.template_generation)
+    if envelope.steering.to_end and "template" in withheld:
+        own[TO_END] = "true"
     if resources is not None and not resources.written:
         own[RESERVED_ONLY] = "true"
     metadata = with_own_annotations(metadata, {"annotations": own})

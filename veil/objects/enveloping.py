@@ -97,6 +97,8 @@ class Enveloping:
         extensible = self.extensible or steering.origin is not None
         if steering.once and not self._carries_once(envelope):
             steering = replace(steering, once=False)
+        if steering.to_end and not (extensible and _fits(envelope)):
+            steering = replace(steering, to_end=False)
         if extensible and any(steering.places):
             peers = [row.peer for row in self._projection.nodes() if row.proven]
             steering = replace(steering, places=tuple(_expand_place(place, peers) for place in steering.places))

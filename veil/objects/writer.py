@@ -66,7 +66,7 @@ from veil.wire.compatibility import ReleaseFeature
 from veil.wire.datasets import dataset_digests
 from veil.wire.forms import WrittenEnvelope
 from veil.wire.objects import BODY_MAX_BYTES, KINDS, Annex, Body, DemandEnvelope, Envelope, Resources, same_template
-from veil.wire.policy import least_version_in
+from veil.wire.policy import least_version_in, seals_by_default
 
 log = logging.getLogger(__name__)
 
@@ -148,6 +148,9 @@ class ChainWriter:
             acting=lookups.acting,
         )
         """The Demand objects, for the node's loop that completes missing ones."""
+
+    def seals_by_default(self) -> bool:
+        return seals_by_default(self._projection.policy())
 
     def has(self, feature: ReleaseFeature) -> bool:
         return feature.is_in(least_version_in(self._projection.policy()))

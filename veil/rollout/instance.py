@@ -9,7 +9,7 @@ from veil.manifest.kubernetes.once import is_once
 from veil.manifest.kubernetes.pods import is_bare
 from veil.manifest.values.conditions import find_condition
 from veil.manifest.withheld import withheld_from
-from veil.rollout.names import RUNS_ON, TEMPLATE_GENERATION, instance_labels, instance_name
+from veil.rollout.names import RUNS_ON, TEMPLATE_GENERATION, TO_END, instance_labels, instance_name
 from veil.rollout.pod_identity import ONCE, SINGLE_POD
 from veil.rollout.state import TERMINATING, Desired, Observed
 from veil.rollout.strategy import Strategy, StrategyType, strategy_of
@@ -66,7 +66,7 @@ def desired_of(workload: Obj) -> Desired:
         replicas=replicas,
         strategy=strategy_of(spec),
         knows_strategy="strategy" not in withheld_from(workload),
-        ends=is_to_end(spec),
+        ends=is_to_end(spec) or TO_END in (metadata.get("annotations") or {}),
         paused=bool(spec.get("paused")) and not stops,
         parallelism=spec.get("parallelism"),
         ordered=bool(spec.get("ordered")),

@@ -12,6 +12,9 @@ from veil.types import LABEL_REPLICA as LABEL_REPLICA
 from veil.types import LABEL_WORKLOAD as LABEL_WORKLOAD
 from veil.types import TEMPLATE_GENERATION as TEMPLATE_GENERATION
 
+TO_END = "veil.dev/to-end"
+"""A node that cannot read a Workload's template sets this annotation if the replicas end by themselves."""
+
 RUNS_ON = "veil.dev/runs-on"
 """A deleted Workload has this annotation if its replicas run until its finalizers are gone."""
 

@@ -25,6 +25,7 @@ def _change(projection: Projection, row: NoticeRow) -> str:
     with suppress(WireInvalid):
         policy = read_policy(row.value)
         signers = " and ".join(one.name for one in policy.signers) or "none"
-        values = {"leastVersion": "none", **shown(policy), "signers": signers, "noticeSeconds": policy.notice_s}
+        unset = {"leastVersion": "none", "sealedByDefault": "off"}
+        values = {**unset, **shown(policy), "signers": signers, "noticeSeconds": policy.notice_s}
         return "the policy has " + ", ".join(f"{name} {values[name]}" for name in weakened(projection.policy(), row.value))
     return "a policy applies that this version cannot read"

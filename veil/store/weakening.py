@@ -35,6 +35,7 @@ _LIMITS: dict[str, tuple[str, Callable[[ClusterPolicy, ClusterPolicy], bool]]] =
     "profile": ("profile", lambda old, new: new.profile not in (old.profile, "default")),
     "least_version": ("leastVersion", lambda old, new: new.least_version < old.least_version),
     "notice_s": ("noticeSeconds", lambda old, new: new.notice_s < old.notice_s),
+    "sealed_by_default": ("sealedByDefault", lambda old, new: new.sealed_by_default < old.sealed_by_default),
     SIGNERS_FIELD: ("signers", _more_signers),
 }
 """By each limit's written name: its name for users, and whether a change weakens it."""

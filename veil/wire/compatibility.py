@@ -88,4 +88,5 @@ GUEST_RECORDS = ReleaseFeature((0, 9, 0))  # a node lists its guests for its org
 HIDDEN_NAMES = ReleaseFeature((0, 9, 0))  # the chain has the objects of a new namespace under aliases
 HOME_IMAGES = ReleaseFeature((0, 9, 0))  # a holder fetches a namespace's loaded images from its home nodes
 STANDBY_CHANNEL = ReleaseFeature((0, 9, 0))  # nodes use the state channel only while the chain stands
+SEALED_BY_DEFAULT = ReleaseFeature((0, 9, 0))  # the policy can make new Workloads confidential
 STATUS_RECORDS = ReleaseFeature((0, 9, 0))  # a replica's status is a numbered record

@@ -82,6 +82,8 @@ class ClusterPolicy(ExtensibleMessage, frozen=True, tag="veil/cluster-policy.8")
     """True if ``BinPack`` asks the nodes of a workload's own organisation before it asks all."""
     channel_standby: bool = False
     """True if nodes use the channel only while the chain stands."""
+    sealed_by_default: bool = False
+    """True if a new Workload is confidential unless its author says otherwise."""
 
     @property
     def has_channel(self) -> bool:
@@ -94,7 +96,7 @@ class ClusterPolicy(ExtensibleMessage, frozen=True, tag="veil/cluster-policy.8")
         return to_checksum_address(self.channel) if self.has_channel else ""
 
 
-NEW_CLUSTER = ClusterPolicy(terms="hours", least_version=(0, 9, 0), own_nodes_first=True)
+NEW_CLUSTER = ClusterPolicy(terms="hours", least_version=(0, 9, 0), own_nodes_first=True, sealed_by_default=True)
 """The policy with which a registry begins."""
 
 
@@ -108,6 +110,8 @@ def write_policy(policy: ClusterPolicy) -> bytes:
 
     Raises InvalidInput for a setting that is out of its bounds, or that the least version cannot be told.
     """
+    if not compatibility.SEALED_BY_DEFAULT.is_in(policy.least_version):
+        policy = replace(policy, sealed_by_default=False)  # such nodes would publish templates all the same
     try:
         policy = decode(data := encode(policy), ClusterPolicy)
     except WireInvalid as error:
@@ -146,6 +150,12 @@ def changed(policy: ClusterPolicy, changes: Mapping[str, Any]) -> ClusterPolicy:
 def has_hourly_terms(content: bytes) -> bool:
     """True if the registry's policy bytes say so, also for a node that is too old for the rest of them."""
     return bool(_fields(content).get("terms") == "hours")
+
+
+@lru_cache(maxsize=2)
+def seals_by_default(content: bytes) -> bool:
+    """True if the registry's policy bytes say so, also for a node that is too old for the rest of them."""
+    return _fields(content).get("sealed_by_default") is True
 
 
 def least_version_in(content: bytes) -> Release:
@@ -214,6 +224,8 @@ def shown(policy: ClusterPolicy) -> dict[str, Any]:
         fields["noticeSeconds"] = policy.notice_s
     if policy.own_nodes_first:
         fields["ownNodesFirst"] = True
+    if policy.sealed_by_default:
+        fields["sealedByDefault"] = True
     if policy.signers:
         fields["signers"] = [signer.shown for signer in policy.signers]
     return fields

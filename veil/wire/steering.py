@@ -52,6 +52,8 @@ class Steering(ExtensibleMessage, frozen=True):
     """The template generation, the replicas, the reason and the time of :class:`veil.manifest.ending.WorkOutcome`."""
     once: bool = False
     """True if a replica that may have begun gets no second node (:mod:`veil.placement.committee.single_runs`)."""
+    to_end: bool = False
+    """True if the replicas end by themselves, and a coordinator can tell that neither by the template nor by ``parallelism``."""
     by_claims: bool = False
     """True if each replica waits for its PersistentVolumeClaims, and mounts the directories that they name."""
     claims_end_with_workload: bool = field(default=False, name="ends_claims")

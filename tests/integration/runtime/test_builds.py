@@ -38,18 +38,18 @@ def runtime() -> FakeRuntime:
 
 async def test_a_tag_stands_for_one_build_until_the_next_template(runtime: FakeRuntime, registry: Registry) -> None:
     builds, app = Builds(runtime, Registries()), f"{registry.address}/a/b"
-    first = await builds.of(template(f"{app}:1", f"{app}:multi"), {}, confidential=False, own=True)
+    first = await builds.of(template(f"{app}:1", f"{app}:multi"), {}, needs_login=False, own=True)
     assert set(first) == {f"{app}:1", f"{app}:multi"}
     assert all(digest in registry.manifests for digest in first.values())
     pushed = registry.push("1", "next")
-    assert await builds.of(template(f"{app}:1"), {}, confidential=False, own=True) == {f"{app}:1": pushed} != first
+    assert await builds.of(template(f"{app}:1"), {}, needs_login=False, own=True) == {f"{app}:1": pushed} != first
 
 
 async def test_data_that_stays_is_no_reason_to_ask_nobody(runtime: FakeRuntime, registry: Registry) -> None:
     app, claim = f"{registry.address}/a/b:1", {"size": "1Gi", "uid": "0" * 32}
     made = template(app) | {"volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]}
     assert set(
-        await Builds(runtime, Registries()).of(made, {"PersistentVolumeClaim": {"data": claim}}, confidential=False, own=True)
+        await Builds(runtime, Registries()).of(made, {"PersistentVolumeClaim": {"data": claim}}, needs_login=False, own=True)
     ) == {app}
 
 
@@ -60,17 +60,17 @@ async def test_nobody_is_asked_what_no_registry_can_move(runtime: FakeRuntime, r
         template(f"{app}:1", "veil.dev/app:1", f"{app}@sha256:{'0' * 64}"),
         template(f"{app}:multi", imagePullPolicy="Never"),
     ):
-        assert await builds.of(made, {}, confidential=False, own=True) == {}
+        assert await builds.of(made, {}, needs_login=False, own=True) == {}
     assert registry.asked == []
 
 
 async def test_a_confidential_template_is_asked_about_with_its_own_login_alone(runtime: FakeRuntime, registry: Registry) -> None:
     builds, app = Builds(runtime, Registries()), f"{registry.address}/a/b:1"
-    assert await builds.of(template(app), {}, confidential=True, own=True) == {}
+    assert await builds.of(template(app), {}, needs_login=True, own=True) == {}
     assert registry.asked == []
     registry.wants_basic = LOGIN
-    assert await builds.of(template(app), {}, confidential=False, own=True) == {}
-    assert set(await builds.of(template(app, login=auths(registry)), {}, confidential=True, own=True)) == {app}
+    assert await builds.of(template(app), {}, needs_login=False, own=True) == {}
+    assert set(await builds.of(template(app, login=auths(registry)), {}, needs_login=True, own=True)) == {app}
 
 
 async def test_nobody_waits_long_for_a_registry(
@@ -78,7 +78,7 @@ async def test_nobody_waits_long_for_a_registry(
 ) -> None:
     monkeypatch.setattr(builds_module, "ASK_TIMEOUT_S", 0.2)
     registry.silent = True
-    assert await Builds(runtime, Registries()).of(template(f"{registry.address}/a/b:1"), {}, confidential=False, own=True) == {}
+    assert await Builds(runtime, Registries()).of(template(f"{registry.address}/a/b:1"), {}, needs_login=False, own=True) == {}
 
 
 async def test_a_push_between_the_starts_of_two_replicas_gives_no_second_build(
@@ -92,7 +92,7 @@ async def test_a_push_between_the_starts_of_two_replicas_gives_no_second_build(
         await node.start_driver()
     try:
         admitted = template(app)
-        found = await Builds(nodes[0], Registries()).of(admitted, {}, confidential=False, own=True)
+        found = await Builds(nodes[0], Registries()).of(admitted, {}, needs_login=False, own=True)
         (container,) = by_digest(admitted, found)["containers"]
         first = await nodes[0].pull(container["image"])
         newer = registry.push("1", "next")
@@ -101,7 +101,7 @@ async def test_a_push_between_the_starts_of_two_replicas_gives_no_second_build(
         made = await nodes[1].create(ContainerSpec(id="a", image=container["image"], command=("true",), stdout=out, stderr=out))
         assert made.manifest == first
         await nodes[1].delete("a")
-        restarted = by_digest(admitted, await Builds(nodes[1], Registries()).of(admitted, {}, confidential=False, own=True))
+        restarted = by_digest(admitted, await Builds(nodes[1], Registries()).of(admitted, {}, needs_login=False, own=True))
         assert {await node.pull(restarted["containers"][0]["image"]) for node in nodes} == {newer}
     finally:
         for node in nodes:

@@ -76,7 +76,7 @@ async def test_unknown_fields_are_dropped_with_a_warning_when_asked_for(served: 
 async def test_dry_run_validates_and_sends_nothing(served: FakeNode) -> None:
     async with served.client() as client:
         shown = await client.create(WORKLOADS, a_workload(), "default", dry_run=True)
-        assert shown["spec"]["confidential"] is False
+        assert shown["spec"]["confidential"] is True
         with pytest.raises(ManifestInvalid):
             await client.create(WORKLOADS, a_workload(replicas=-1), "default", dry_run=True)
         with pytest.raises(NotFound):

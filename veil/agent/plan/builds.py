@@ -3,9 +3,9 @@
 The node that admits a template asks the registries once what its tags stand for. The digests go beside the template, where nobody
 reads them who does not read that, and each node fetches its images by them.
 
-Nodes that run replicas show themselves to a registry anyway. The one that admits a template is its owner's: for a confidential
-one it asks only where the workload brings a login, so that the registry knows whose it is. Whatever is not found out here each
-node asks for itself.
+Nodes that run replicas show themselves to a registry anyway. The one that admits a template is its owner's. So in a cluster that
+does not seal by default, it asks about a confidential template only where that brings a login, which names the owner anyway.
+Whatever is not found out here each node asks for itself.
 """
 
 import asyncio
@@ -49,12 +49,12 @@ class Builds:
         self._registries = registries
 
     async def of(
-        self, template: Obj, contents: Objects, *, confidential: bool, own: bool, known: Collection[str] = ()
+        self, template: Obj, contents: Objects, *, needs_login: bool, own: bool, known: Collection[str] = ()
     ) -> dict[str, str]:
         """Returns digests (``sha256:…``) by the images that ``template``, a valid one, names. Raises nothing.
 
         ``contents``: those of the objects that it names. ``own``: it is of a namespace of this node's operator.
-        ``known``: images for which no registry is asked.
+        ``known``: images for which no registry is asked. ``needs_login``: ask only registries for which it has a login.
         """
         if not self._runtime_pulls:
             return {}
@@ -70,7 +70,7 @@ class Builds:
             log.warning("image tags cannot be resolved here, so each node resolves them itself: %s", error)
             return {}
         tasks = {
-            image: asyncio.create_task(self._ask(reference, logins, confidential=confidential, own=own))
+            image: asyncio.create_task(self._ask(reference, logins, needs_login=needs_login, own=own))
             for image, reference in wanted.items()
         }
         if not tasks:
@@ -79,11 +79,11 @@ class Builds:
         await cancel_and_wait(*late)
         return {image: task.result() for image, task in tasks.items() if task in done and task.result()}
 
-    async def _ask(self, reference: ImageReference, logins: Logins, *, confidential: bool, own: bool) -> str:
+    async def _ask(self, reference: ImageReference, logins: Logins, *, needs_login: bool, own: bool) -> str:
         """What the tag stands for now; empty where that is not found out."""
         try:
             given = logins.find(reference.registry, reference.repository)
-            if confidential and usable(given) is None:
+            if needs_login and usable(given) is None:
                 return ""
             login = await asyncio.to_thread(self._registries.login, given, reference, trusted=own)
             async with self._registries.source(reference, login, trusted=own) as source:

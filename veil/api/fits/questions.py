@@ -15,6 +15,7 @@ from veil.api.fits.ports import TrialTerms
 from veil.api.sources import ApiSources
 from veil.client import fits
 from veil.errors import ConfigInvalid, DeadlineExceeded, Forbidden, LimitExceeded, NotFound, NotSeenYet, VeilError
+from veil.manifest.confidential import with_confidential
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.steering import places_of
 from veil.objects.canonical import Admitted
@@ -92,7 +93,7 @@ class FitQuestions:
                 )
 
     async def _item(self, obj: Obj) -> Obj:
-        workload = trials.workload_of(obj)
+        workload = trials.workload_of(with_confidential(obj, None, by_default=self._sources.writer.seals_by_default()))
         namespace, spec = workload["metadata"]["namespace"], workload["spec"]
         named = trials.claims_of(workload, lambda name: self._claim(namespace, name))
         claims, replicas = [claim for claim in named.values() if claim], trials.replicas_at_once(workload)

@@ -12,6 +12,7 @@ import msgspec
 
 from veil.api.kubernetes.defaults import with_defaults
 from veil.errors import VeilError
+from veil.kube_rules.selectors import dig
 from veil.manifest.schemas import API_VERSION
 from veil.manifest.validation.validate import validate_object
 from veil.manifest.values.container_resources import as_reserved, is_reserved_only
@@ -36,6 +37,16 @@ def as_written(obj: Obj) -> Obj:
     if written and obj["apiVersion"] != API_VERSION:
         anchored = with_defaults({**obj, "spec": anchored})["spec"]
     return {**obj, "spec": _as_written(obj["spec"], anchored, written)} if written else obj
+
+
+def newly_applied(new: Obj, live: Obj | None) -> list[Obj]:
+    """Returns the manifest of a `kubectl apply` that makes ``new`` of ``live``, if it is of the stored kind; else nothing."""
+    text, before = (dig(obj, ["metadata", "annotations", LAST_APPLIED]) for obj in (new, live))
+    try:
+        manifest = msgspec.json.decode(str(text)) if text and text != before else None
+    except msgspec.DecodeError:
+        return []
+    return [manifest] if isinstance(manifest, dict) and manifest.get("kind") == new["kind"] else []
 
 
 @lru_cache(maxsize=64)

@@ -78,10 +78,12 @@ def diff(
     Secrets are masked, and so are the variables and files of a confidential workload. A masked value that would change is marked
     on both sides.
     """
+    from veil.cli.cluster_policy import policy_spec
     from veil.cli.objects.apply import CONFLICT_HINT, MANAGER
     from veil.cli.objects.differences import difference
     from veil.client.kinds import ROLES, of_object
     from veil.errors import Conflict, NotFound
+    from veil.manifest.confidential import with_confidential
     from veil.manifest.git_sources import masked
     from veil.manifest.validation.validate import default
 
@@ -106,6 +108,7 @@ def diff(
         except NotFound:
             if metadata.get("namespace") not in made:
                 raise
+            obj = with_confidential(obj, None, by_default=bool(policy_spec(client).get("sealedByDefault")))
             after = obj if resource in ROLES else masked(default(obj))  # its namespace is made by the same manifests
         name = "/".join(part for part in (metadata.get("namespace", ""), resource.singular, metadata["name"]) if part)
         return _Change(obj, before is None, difference(before, after, name))

@@ -132,6 +132,9 @@ def _policy_of_node(connection: NodeConnection) -> dict[str, Any]:
 )
 @click.option("--own-nodes-first", type=bool, metavar="yes|no", help="let BinPack try an organisation's own nodes first")
 @click.option(
+    "--sealed-by-default", type=bool, metavar="yes|no", help="make new Workloads confidential unless they say otherwise"
+)
+@click.option(
     "--channel",
     type=CHANNEL,
     help="`standby` to keep working while the chain stands, an address from `veil registry channel` to use always, or `none`",
@@ -164,9 +167,9 @@ def set_(output: str, keystore: Path | None, directory: Path, force: bool, **giv
 
     These wait for the notice: a lower --min-candidates, --least-version or --notice-s; a higher or no --replicas-per-hour or
     `veil policy limit`; the profile precise, whose decisions tell more scores apart; and a higher --decisions-per-candidate, or
-    its default, which is no limit in an epoch with pads. So do a signer of images that is added to others, the removal of the
-    last one, and the role ASK_FREELY, whose notice begins after the timelock's delay. Nothing waits before the first key epoch,
-    or in a cluster of `veil dev`.
+    its default, which is no limit in an epoch with pads. So do `--sealed-by-default no`, a signer of images that is added to
+    others, the removal of the last one, and the role ASK_FREELY, whose notice begins after the timelock's delay. Nothing waits
+    before the first key epoch, or in a cluster of `veil dev`.
     """
     changes = {name: value for name, value in given.items() if value is not None}
     if any(changes.get("least_version", ())) and not force:
@@ -191,6 +194,7 @@ async def _set(changes: dict[str, Any], keystore: Path | None, directory: Path) 
     wanted = read_policy(content)
     if changes.get("own_nodes_first") and not wanted.own_nodes_first:
         raise ConfigInvalid("the policy allows nodes that cannot read --own-nodes-first", hint=least_version_hint())
+    _check_sealing(before, wanted, asked=changes.get("sealed_by_default"))
     for warning in lowering_warnings(before.least_version, wanted.least_version):
         click.echo(f"warning: {warning}", err=True)
     async with registry(directory, keystore) as chain:
@@ -201,6 +205,18 @@ async def _set(changes: dict[str, Any], keystore: Path | None, directory: Path) 
             await check_channel(chain, Address(channel))
         await chain.set_policy(content)
     return wanted
+
+
+def _check_sealing(before: "ClusterPolicy", wanted: "ClusterPolicy", *, asked: bool | None) -> None:
+    """Raises ConfigInvalid, or warns, if the least version keeps new Workloads from being sealed."""
+    from veil.errors import ConfigInvalid
+    from veil.wire.compatibility import SEALED_BY_DEFAULT
+
+    why = f"the policy allows nodes before {SEALED_BY_DEFAULT.version}, which do not seal by default"
+    if asked and not wanted.sealed_by_default:
+        raise ConfigInvalid(why, hint=f"update all nodes, and add `--least-version {SEALED_BY_DEFAULT.version}`")
+    if asked is None and before.sealed_by_default and not wanted.sealed_by_default:
+        click.echo(f"warning: this turns --sealed-by-default off: {why}", err=True)
 
 
 @policy.command("allow-image", short_help="limit which images may run")

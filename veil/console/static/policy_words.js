@@ -10,6 +10,7 @@ export const inWords = (spec) => ({
   "Other organisations' nodes that a workload must select": spec.minCandidates && `at least ${spec.minCandidates}`,
   "Placements on other organisations' nodes": spec.profile && (spec.replicasPerHour ? `${spec.replicasPerHour} replicas of an organisation in an hour` : "any number of replicas"),
   "A shard keeps its coordinators for": spec.terms && (spec.terms === "hours" ? "an hour" : "256 blocks"),
+  "Templates of new Workloads are": spec.profile && (spec.sealedByDefault ? "sealed by default" : "public by default"),
   "State channel": spec.channelStandby ? `${spec.channel}, on standby` : spec.channel,
 });
 

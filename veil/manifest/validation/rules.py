@@ -103,9 +103,10 @@ def broken_rules(obj: dict[str, Any], *, in_file: bool = False) -> Iterator[Brok
         yield from _ending(spec, ("spec",))
         yield from _template(spec["template"], ("spec", "template"))
         yield from _network(spec["template"], ("spec", "template"))
-        yield from _volumes(spec["template"], ("spec", "template"), sealed=spec.get("confidential", False))
+        sealed = spec.get("confidential", True)  # the node that writes it fills this in, and judges again
+        yield from _volumes(spec["template"], ("spec", "template"), sealed=sealed)
         yield from _users(spec["template"], ("spec", "template"))
-        yield from _named(spec["template"], ("spec", "template"), sealed=spec.get("confidential", False))
+        yield from _named(spec["template"], ("spec", "template"), sealed=sealed)
 
 
 def _service(spec: dict[str, Any]) -> Iterator[Broken]:

@@ -30,6 +30,7 @@ from veil.objects.resealing import Resealing
 from veil.objects.writer import ChainWriter, WriterLookups
 from veil.types import Address, Obj
 from veil.wire.objects import object_id
+from veil.wire.policy import seals_by_default
 from veil.wire.presence import agreed_digest
 
 
@@ -128,7 +129,8 @@ def _writer(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execut
         """A GitSource of another operator's namespace has this node ask registries, too (:mod:`veil.agent.plan.builds`)."""
         own = state.viewpoint.owns(object_id(namespace, ""))
         loaded = home_images(base.settings.directory, state.viewpoint, namespace, template)
-        return loaded | await work.hosting.builds.of(template, contents, confidential=confidential, own=own, known=loaded)
+        needs_login = confidential and not seals_by_default(state.projection.policy())
+        return loaded | await work.hosting.builds.of(template, contents, needs_login=needs_login, own=own, known=loaded)
 
     return ChainWriter(
         identity=base.identity,

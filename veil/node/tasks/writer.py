@@ -40,6 +40,9 @@ class TaskWriter:
         self.undelete = writer.undelete
         self.cordon = writer.cordon
 
+    def seals_by_default(self) -> bool:
+        return self._writer.seals_by_default()
+
     def has(self, feature: ReleaseFeature) -> bool:
         return self._writer.has(feature)
 

@@ -70,6 +70,9 @@ class ClaimWriter:
 
     # writing
 
+    def seals_by_default(self) -> bool:
+        return self._writer.seals_by_default()
+
     def has(self, feature: ReleaseFeature) -> bool:
         return self._writer.has(feature)
 

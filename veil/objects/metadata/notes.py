@@ -10,7 +10,7 @@ from veil.gitops.finalizer import FINALIZER
 from veil.manifest.values.container_resources import RESERVED_ONLY
 from veil.manifest.withheld import WITHHELD
 from veil.objects.metadata.finalizers import finalizers_of
-from veil.rollout.names import RUNS_ON, TEMPLATE_GENERATION
+from veil.rollout.names import RUNS_ON, TEMPLATE_GENERATION, TO_END
 from veil.types import ALIAS, Obj
 from veil.wire.objects import ObjectKind
 
@@ -18,7 +18,7 @@ FIELDS = ("annotations", "finalizers", "ownerReferences")
 
 SHOWN_NOTES = "veil.dev/shown-notes"
 
-OWN_ANNOTATIONS = (WITHHELD, RESERVED_ONLY, TEMPLATE_GENERATION, RUNS_ON, SHOWN_NOTES, ALIAS)
+OWN_ANNOTATIONS = (WITHHELD, RESERVED_ONLY, TEMPLATE_GENERATION, RUNS_ON, TO_END, SHOWN_NOTES, ALIAS)
 """These say what this node knows of an object: it sets them, whatever a request says."""
 
 

@@ -55,6 +55,14 @@ async def test_only_a_policy_that_is_weaker_still_begins_the_notice_again(world:
     assert (await after(world, DAY_S)).min_candidates == 1
 
 
+@pytest.mark.parametrize("change", [{"sealed_by_default": False}, {"least_version": (0, 8, 0)}])
+async def test_sealing_ends_after_the_notice_and_begins_at_once(world: World, change: dict[str, object]) -> None:
+    assert (await after(world, 0, **change)).sealed_by_default
+    assert check_limits_kept(world.projection).message.endswith("sealedByDefault off")
+    assert not (await after(world, NOTICE_S)).sealed_by_default
+    assert (await after(world, sealed_by_default=True, least_version=NEW_CLUSTER.least_version)).sealed_by_default
+
+
 async def test_setting_it_back_withdraws_it(world: World) -> None:
     await world.chain.grant_role(ASK_FREELY, world.chain.operator)
     await after(world, min_candidates=1)

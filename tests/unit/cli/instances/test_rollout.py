@@ -89,7 +89,7 @@ async def test_history_and_undo(veil: Veil, served: FakeNode, hello: Path) -> No
     assert looked() == "busybox"
     alone = await veil("rollout", "undo", "workload/hello")
     assert (alone.code, "no revision before the present one" in alone.err) == (1, True)
-    other = a_workload(replicas=5, confidential=True, placement={"policy": "Spread"})
+    other = a_workload(replicas=5, confidential=False, placement={"policy": "Spread"})
     other["spec"]["template"]["containers"][0]["image"] = "busybox:2"
     hello.write_text(yaml.safe_dump(other))
     await veil("apply", "-f", str(hello))
@@ -99,7 +99,7 @@ async def test_history_and_undo(veil: Veil, served: FakeNode, hello: Path) -> No
     assert (await veil("rollout", "undo", "wl", "hello")).out == "workload.veil.dev/hello rolled back to revision 1\n"
     assert looked() == "busybox"
     spec = served.store.get("Workload", "default", "hello")["spec"]
-    assert (spec["replicas"], spec["confidential"], spec["placement"]["policy"]) == (5, False, "BinPack")
+    assert (spec["replicas"], spec["confidential"], spec["placement"]["policy"]) == (5, True, "BinPack")
     assert (await veil("rollout", "undo", "wl", "hello", "--to-revision", "7")).code == 1
     await veil("rollout", "undo", "wl", "hello", "--to-revision", "2")
     assert looked() == "busybox:2"

@@ -37,7 +37,7 @@ async def test_the_exit_code_says_whether_something_differs(veil: Veil, served: 
 async def test_the_same_said_otherwise_is_no_difference(veil: Veil, hello: Path) -> None:
     """Defaults written out, and quantities in another unit."""
     await veil("apply", "-f", str(hello))
-    text = hello.read_text().replace("250m", "'0.25'").replace("replicas: 2", "replicas: 2\n  confidential: false")
+    text = hello.read_text().replace("250m", "'0.25'").replace("replicas: 2", "replicas: 2\n  confidential: true")
     hello.write_text(text)
     assert await veil("diff", "-f", str(hello)) == (0, "", "")
 

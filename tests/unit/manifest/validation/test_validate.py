@@ -461,7 +461,9 @@ def test_a_grace_period_is_an_hour_at_most() -> None:
 
 def with_volumes(*volumes: dict[str, Any], mounts: list[dict[str, Any]] | None = None, **spec: Any) -> str:
     main = {"name": "main", "image": "veil.dev/busybox:1", "volumeMounts": mounts or []}
-    return "\n".join(problems(workload(template={"containers": [main], "volumes": list(volumes)}, **spec)))
+    return "\n".join(
+        problems(workload(template={"containers": [main], "volumes": list(volumes)}, **{"confidential": False} | spec))
+    )
 
 
 FILES = {"files": {"a.conf": "x = 1\n"}}

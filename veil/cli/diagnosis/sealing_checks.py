@@ -1,0 +1,20 @@
+"""Checks for `veil doctor` whether the cluster seals new Workloads."""
+
+from collections.abc import Iterator
+
+from veil.cli.cluster_policy import policy_spec
+from veil.cli.diagnosis.node_checks import CheckResult, Level
+from veil.client.blocking import BlockingClient
+from veil.wire.compatibility import SEALED_BY_DEFAULT, release_of
+
+
+def findings(client: BlockingClient) -> Iterator[CheckResult]:
+    """Yields a warning if it does not. Raises what the client raises."""
+    spec = policy_spec(client)
+    if "profile" not in spec or spec.get("sealedByDefault"):
+        return
+    todo = "have the administrators run `veil policy set --sealed-by-default yes"
+    if not SEALED_BY_DEFAULT.is_in(release_of(spec.get("leastVersion", ""))):
+        todo = f"update all nodes, then {todo} --least-version {SEALED_BY_DEFAULT.version}"
+    said = "all members can read the template of a new Workload, unless it sets confidential"
+    yield CheckResult("SealedByDefault", Level.WARN, said, f"{todo}`")
