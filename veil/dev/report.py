@@ -43,14 +43,15 @@ async def report(layout: Layout, namespace: str, name: str) -> None:
     epoch = _epoch(layout, events, blobs)
     envelope, demand = _anchored(namespace, public_name(workload) if workload else name, events, epoch)
     winners = [node for one in instances if (node := one.get("status", {}).get("node"))]
-    public = not decode(envelope, Envelope).template
+    published = decode(envelope, Envelope)
     terminal = TerminalWriter(sys.stdout)
     terminal.table(_leaves(instances, events))
     terminal.table(_parts(envelope, demand, epoch, blobs))
     threshold, committee = epoch.threshold, len(epoch.committee)
     terminal.table(
         parties(
-            public_template=public,
+            public_template=not published.template,
+            hidden_names=bool(published.steering.sealed_name),
             winners=winners,
             threshold=threshold,
             committee=committee,
@@ -107,7 +108,9 @@ def _parts(envelope: bytes, demand: bytes, epoch: KeyEpoch, blobs: BlobStore) ->
     """Lists the form and the size in which each part travelled."""
     workload = decode(envelope, Envelope)
     table = BoxedTable("What was sent", ("PART", "FORM", "SIZE", "SHA-256"))
-    table.add_row("name, labels, replicas", "in clear", f"{len(envelope):,} B", "")
+    table.add_row(
+        "alias, replicas" if workload.steering.sealed_name else "name, labels, replicas", "in clear", f"{len(envelope):,} B", ""
+    )
     for what, form, digest in (
         ("image and command", "sealed" if workload.template else "in clear", workload.template or workload.body),
         ("exact resources", "sealed", workload.resources),
@@ -121,7 +124,14 @@ def _parts(envelope: bytes, demand: bytes, epoch: KeyEpoch, blobs: BlobStore) ->
 
 
 def parties(
-    *, public_template: bool, winners: Iterable[str], threshold: int, committee: int, sealed: bool, is_founded: bool = False
+    *,
+    public_template: bool,
+    winners: Iterable[str],
+    threshold: int,
+    committee: int,
+    sealed: bool,
+    is_founded: bool = False,
+    hidden_names: bool = False,
 ) -> BoxedTable:
     """Lists what each role saw, as ``veil.access.table`` allows it. Each row adds to that of the members.
 
@@ -132,7 +142,8 @@ def parties(
     of_committee = "which nodes got an offer; where each replica runs" if sealed else whole
     of_coordinator = "whether any node fits; all marked nodes (the best, in no order)" if sealed else "the decision"
     table = BoxedTable("What each party saw", ("PARTY", "IN CLEAR", "ENCRYPTED OR HASHED"), lines=True)
-    table.add_row("readers of the chain", "name, labels, selectors, policy, number of replicas", "hashes of the rest")
+    names = "an alias" if hidden_names else "name, labels"
+    table.add_row("readers of the chain", f"{names}, selectors, policy, number of replicas", "hashes of the rest")
     table.add_row(
         "all members",
         "the same; " + (f"{template}; " if public_template else "") + "which nodes won lately",

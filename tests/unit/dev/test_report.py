@@ -15,7 +15,7 @@ def in_clear(*, public_template: bool = True, sealed: bool = True) -> dict[str, 
 
 def test_the_committee_sees_the_offers_and_the_coordinator_all_marked_nodes() -> None:
     saw = in_clear()
-    assert saw["the committee (2 of 3 decrypt)"] == "which nodes got an offer"
+    assert saw["the committee (2 of 3 decrypt)"] == "which nodes got an offer; where each replica runs"
     assert [party for party in saw if "all marked nodes" in saw[party]] == ["the coordinator and its stand-ins"]
     assert "marked itself" in saw["each candidate"]
     assert "winners: node-1, node-2" in saw
