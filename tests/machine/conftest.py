@@ -55,9 +55,9 @@ def booted() -> Iterator[Member]:
 @pytest.fixture(scope="session")
 def joined(booted: Member) -> Iterator[Member]:
     """Its operator has done what the manual says, and no more."""
-    with Steps().step("guest joined"):
-        booted.join()
     with nullcontext() if "kvm" in processor() else made_on_the_host(booted.guest):
+        with Steps().step("guest joined"):
+            booted.join()
         yield booted
 
 

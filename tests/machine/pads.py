@@ -1,7 +1,7 @@
 """Lends an emulated guest the host's processor for one function, :func:`veil.fhe.pads.batch.make`.
 
-The guest makes its first pads itself. Emulated, that takes a minute and a half, and a node does it at each start. So later starts
-get theirs here: function, key and proofs are the real ones, and the committee checks the pads as it does any node's.
+Emulated, it takes minutes, and a node calls it at each start. Function, key and proofs are the real ones, and the committee
+checks the pads as it does any node's. In `make test-package` the same service makes its own.
 """
 
 import socketserver
