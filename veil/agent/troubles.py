@@ -40,7 +40,7 @@ class Troubles:
         if isinstance(error, VeilError):
             reason, words = error.reason, error.message
         else:
-            reason, words = type(error).__name__, error.strerror or ""
+            reason, words = type(error).__name__, error.strerror or str(error)
         log.warning("%s: container %s: %s: %s", key.text, container, reason, words)
         image = isinstance(error, ImageUnavailable)
         message = f"the image of container {container} is missing" if image else f"container {container} cannot be run: {reason}"
