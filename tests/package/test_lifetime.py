@@ -46,11 +46,12 @@ spec:
       volumes: [{ name: notes, persistentVolumeClaim: { claimName: notes } }]
       containers:
         - { name: main, image: "busybox:1.36", command: [sleep, 1d], volumeMounts: [{ name: notes, mountPath: /notes }] }
+        - { name: second, image: "busybox:1.36", command: [sleep, 1d] }
 END
 veil wait deployment/notes --for=condition=Available --timeout 5m
-veil exec deployment/notes -- sh -c 'echo kept > /notes/first'
+veil exec deployment/notes -c main -- sh -c 'echo kept > /notes/first'
 """
-READ_DATA = "for _ in $(seq 100); do veil exec deployment/notes -- cat /notes/first && break; sleep 3; done"
+READ_DATA = "for _ in $(seq 100); do veil exec deployment/notes -c main -- cat /notes/first && break; sleep 3; done"
 
 CONFIG_MAP = """echo '{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "%s"}}' | veil apply -f -"""
 
