@@ -114,9 +114,9 @@ hostPath:
 phase:
   - tests/unit/agent/test_decisions.py::test_what_is_said
 reason:
-  - tests/unit/agent/test_life.py::test_a_template_of_others_is_not_quoted
+  - tests/unit/placement/status/test_status_records.py::test_only_home_nodes_and_viewers_get_more_than_an_outline
 message:
-  - tests/unit/agent/test_life.py::test_a_template_of_others_is_not_quoted
+  - tests/unit/placement/status/test_status_records.py::test_only_home_nodes_and_viewers_get_more_than_an_outline
 ready:
   - tests/unit/agent/probing/test_probes.py::test_ready_follows_the_readiness_probe_and_nothing_is_restarted
 restarts:
