@@ -9,8 +9,10 @@ from pathlib import Path
 
 from docs.reference import cli_page, client_page, kind_pages, reasons_page
 from docs.reference.markdown import MADE, table
+from veil.access.public_fields import PUBLIC_FIELDS, Occasion
 from veil.access.table import READERS, Content, Party
 from veil.manifest.fates.marks import FATES
+from veil.objects.public_view import shown_name
 from veil.settings.groups import BackupSettings, KubernetesSettings, MeshLimits, OidcSettings
 from veil.settings.node import NodeSettings
 
@@ -28,6 +30,7 @@ def pages() -> dict[str, str]:
         "../concepts/privacy.md": {"What is hidden from whom": _readers()},
         "conditions.md": {"Reasons": reasons_page.index()},
         "marks.md": {"All annotations and labels": _marks()},
+        "public-fields.md": {str(occasion): _public_fields(occasion) for occasion in Occasion},
         "settings.md": {
             "Settings of a node": _settings(NodeSettings),
             "What others may cost": _settings(MeshLimits),
@@ -66,6 +69,15 @@ def _with_tables(name: str, tables: dict[str, list[list[str]]]) -> str:
 def _readers() -> list[list[str]]:
     rows = [[str(content), *(str(READERS[content][party]) for party in Party)] for content in Content]
     return [["", *map(str, Party)], *rows]
+
+
+def _public_fields(occasion: Occasion) -> list[list[str]]:
+    rows = [
+        [row.what, str(row.readers), row.why, ", ".join(f"`{shown_name(name)}`" for name in row.stored)]
+        for row in PUBLIC_FIELDS
+        if row.occasion is occasion
+    ]
+    return [["what", "who reads it", "why", "fields"], *rows]
 
 
 def _marks() -> list[list[str]]:

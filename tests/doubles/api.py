@@ -55,6 +55,9 @@ class FakeWriter:
     def check(self, wanted: Admitted, live: Obj | None) -> None:
         """Memory has room for every object."""
 
+    async def preview(self, wanted: Admitted, live: Obj | None, assumed_names: str = "") -> Obj | None:
+        return None
+
     async def apply(self, wanted: Admitted, live: Obj | None) -> Obj:
         await self.hold.wait()
         self._fail()

@@ -30,6 +30,13 @@ class ObjectWriter(Protocol):
         """Raises what :meth:`apply` would for the form in which the cluster stores objects: ManifestInvalid, Unavailable."""
         ...
 
+    async def preview(self, wanted: Admitted, live: Obj | None, assumed_names: str = "") -> Obj | None:
+        """Returns what :meth:`apply` would let others read (:mod:`veil.objects.public_view`); None if the chain gets nothing.
+
+        It sends nothing. A namespace that does not exist counts as one with ``assumed_names``.
+        """
+        ...
+
     async def apply(self, wanted: Admitted, live: Obj | None) -> Obj:
         """Creates the object (``live`` None) or brings ``live`` to it.
 

@@ -63,6 +63,10 @@ class Options:
     """True if the write names the state that it expects."""
     written_as: str = ""
     """The kind of Kubernetes that a Workload stands for. A stored one of another kind is not the one that is meant."""
+    shows_public: bool = False
+    """True if a dry run answers with what other organisations could read (:mod:`veil.api.public_views`)."""
+    assumed_names: str = ""
+    """The ``spec.names`` which such a dry run assumes for a namespace that does not exist yet."""
 
 
 def parse_target(raw_path: str) -> RequestTarget:
@@ -107,7 +111,20 @@ def parse_options(query: Mapping[str, str], user_agent: str = "") -> Options:
     force, written_as = is_true(query.get("force", "")), query.get("writtenAs", "")
     if written_as and written_as not in WORKLOAD_FORMS:
         raise InvalidInput(f"writtenAs: {written_as!r}: one of {', '.join(WORKLOAD_FORMS)}")
-    return Options(dry_run=dry_run == "All", manager=manager, force=force, validation=validation, written_as=written_as)
+    shows_public, names = is_true(query.get("showPublic", "")), query.get("assumedNames", "")
+    if shows_public and not dry_run:
+        raise InvalidInput("showPublic: needs dryRun=All")
+    if names and not (shows_public and names in ("Hidden", "Public")):
+        raise InvalidInput(f"assumedNames: {names!r}: Hidden or Public, and only with showPublic")
+    return Options(
+        dry_run=dry_run == "All",
+        manager=manager,
+        force=force,
+        validation=validation,
+        written_as=written_as,
+        shows_public=shows_public,
+        assumed_names=names,
+    )
 
 
 def is_true(text: str) -> bool:

@@ -34,6 +34,7 @@ from veil.api.kubernetes.task_labels import task_filter
 from veil.api.kubernetes.unreached import unreached_by
 from veil.api.kubernetes.views import also_about, identity_of, is_shown, served, stored, written_as
 from veil.api.ports import Caller, ObjectWriter
+from veil.api.public_views import public_view
 from veil.api.status import Rejected
 from veil.api.targets import Options, RequestTarget
 from veil.api.validation import admissible, as_stored, check_metadata, granted, with_annotated_fields
@@ -233,7 +234,7 @@ class Verbs:
         kind = target.kind
         rights.check_create(caller, kind)
         obj = self._named(target, _object(kind, stored(kind, body)))
-        self._require_namespace(kind, obj)
+        self._require_namespace(kind, obj, options)
         metadata = obj["metadata"]
         self._require_free(kind, metadata.get("namespace", ""), metadata["name"])
         if kind.stored == "Instance":
@@ -300,7 +301,7 @@ class Verbs:
         rights.check_create(caller, kind)
         if not caller.may(creation := action_on(target, "create")):
             raise Forbidden(f'User "{caller.username}" cannot {creation}', hint="an apply of a new object creates it")
-        self._require_namespace(kind, new)
+        self._require_namespace(kind, new, options)
         rights.check_visible(caller, new)
         return await self._write(caller, kind, None, new, options)
 
@@ -449,7 +450,7 @@ class Verbs:
         warnings: tuple[str, ...] = (f"{kind.resource.plural} have no effect here: {kind.needless}",) if kind.needless else ()
         warnings += self._roles.check(caller, new) if kind.grants else ()
         check_whole(new)
-        if kind.anchored and (live is None or _anchored(new) != _anchored(live)):
+        if kind.anchored and (live is None or options.shows_public or _anchored(new) != _anchored(live)):
             admitted, warnings = admissible(new, live, options.validation, form=written_as(kind))
             if kind.stored == "Workload" and (text := earlier_releases.warning(admitted.spec, self._store.list("Node"))):
                 warnings += (text,)
@@ -480,12 +481,16 @@ class Verbs:
         if by_hand and live is not None:
             new["metadata"] = {**new["metadata"], "managedFields": noted(live, new, manager=options.manager, now=self._now())}
         new = {**new, "metadata": {key: value for key, value in new["metadata"].items() if value not in ({}, [], None)}}
-        if live is not None and _anchored(new) == _anchored(live):
+        if live is not None and _anchored(new) == _anchored(live) and not options.shows_public:
             admitted = None
         notes = changed_notes(new, live, self._store) if kind.anchored and not status_only else None
         if options.dry_run:
             if admitted is not None:
                 self._writer.check(admitted, live)
+            if options.shows_public:
+                wanted = admitted.with_notes(notes) if admitted else None
+                view = await public_view(new, wanted, live, self._store, self._writer, options.assumed_names)
+                return Written(view, warnings=warnings)
             return Written(self._shown(caller, kind, _preview(new, live, self._now())), live is None, warnings)
         if not kind.anchored:
             return Written(self._shown(caller, kind, self._put(kind, new)), live is None, warnings)
@@ -581,9 +586,9 @@ class Verbs:
         if workload is not None and workload["metadata"]["name"] != instance["spec"]["workload"]:
             raise Conflict(f"the Workload is called {workload['metadata']['name']} now")
 
-    def _require_namespace(self, kind: Kind, obj: Obj) -> None:
+    def _require_namespace(self, kind: Kind, obj: Obj, options: Options) -> None:
         namespace = obj["metadata"].get("namespace", "")
-        if kind.resource.namespaced and self._store.find("Namespace", "", namespace) is None:
+        if kind.resource.namespaced and not options.assumed_names and self._store.find("Namespace", "", namespace) is None:
             raise NotFound.of_object(
                 "namespaces",
                 namespace,

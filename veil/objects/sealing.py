@@ -77,7 +77,13 @@ class SealedWorkload:
 
 
 async def seal_parts(
-    parts: ObjectParts, keys: EpochKeys, homes: Homes, objects: Objects | None = None, *, extensible: bool = False
+    parts: ObjectParts,
+    keys: EpochKeys,
+    homes: Homes,
+    objects: Objects | None = None,
+    *,
+    extensible: bool = False,
+    with_demand: bool = True,
 ) -> SealedWorkload:
     """Seals and encrypts a Workload's parts; ``objects`` are the contents that its template names.
 
@@ -100,7 +106,8 @@ async def seal_parts(
         template = encode(seal_piece(plaintext, "template", parts.object_id, keys, homes, new_content_key()))
     demand = None
     try:
-        demand = await encrypt_demand(decode(figures, Resources), parts.object_id, keys, sha256(resources), key)
+        if with_demand:  # it can use up a pad
+            demand = await encrypt_demand(decode(figures, Resources), parts.object_id, keys, sha256(resources), key)
     except FheUnavailable as error:
         if not keys.encryptor.pads_demands:
             raise

@@ -51,6 +51,7 @@ from veil.objects.names.sealed_name import with_name
 from veil.objects.namespaces import Namespaces
 from veil.objects.naming import names_in_errors
 from veil.objects.outcomes import SILENCE_MAX_S, ReadBack, before_sending, while_sending
+from veil.objects.public_view import read_public
 from veil.objects.sealing import EpochKeys, Homes, SealedForHomes, SealedWorkload, seal_for_homes, seal_parts
 from veil.objects.split import ObjectParts
 from veil.rollout.finished import RUN_AGAIN, lasting_outcome, runs_again
@@ -65,7 +66,7 @@ from veil.wire.codec import decode, encode, sha256
 from veil.wire.compatibility import ReleaseFeature
 from veil.wire.datasets import dataset_digests
 from veil.wire.forms import WrittenEnvelope
-from veil.wire.objects import BODY_MAX_BYTES, KINDS, Annex, Body, DemandEnvelope, Envelope, Resources, same_template
+from veil.wire.objects import BODY_MAX_BYTES, KINDS, Annex, Body, DemandEnvelope, Envelope, Resources, SealedName, same_template
 from veil.wire.policy import least_version_in, seals_by_default
 
 log = logging.getLogger(__name__)
@@ -92,6 +93,16 @@ class WriterLookups:
     """Returns what a template's tags stand for (:mod:`veil.agent.plan.builds`)."""
     next_generation: Callable[[ObjectRow], int] = lambda row: row.generation + 1
     """Returns the generation that an object's next change gets; a state channel skips some."""
+
+
+@dataclass(frozen=True, slots=True)
+class _EncodedObject:
+    """Holds an envelope's bytes, the new contents that it names, and the metadata that is sealed in them."""
+
+    envelope: WrittenEnvelope
+    contents: list[bytes]
+    notes: ObjectNotes | None
+    name: SealedName | None
 
 
 class ChainWriter:
@@ -188,7 +199,7 @@ class ChainWriter:
             if wanted.parts.kind == "Namespace" and self._chain.standstill:  # before copies wait for silent members
                 raise self._chain.standstill.refusal()
             self._enveloping.check(wanted, live)
-            outcome = _lasting_outcome(wanted, live)
+            _lasting_outcome(wanted, live)
             wanted = await self._with_builds(wanted, live, before)
             parts, spec = wanted.parts, wanted.spec
             self._announcing.announce_write(parts.object_id)
@@ -196,23 +207,9 @@ class ChainWriter:
             self.copies.receivers(homes)  # fails early if no member can keep a copy
             readers = Homes(homes, self._projection.life(parts.object_id).name)
             sealed = await self._seal(wanted, live, before, readers)
-            body = _encode_body(parts.body)
-            for_homes = seal_for_homes(parts, readers) if parts.kind in HOMES_KINDS else None
-            secret = sealed or for_homes
-            envelope = self._make_envelope(parts, before, secret, body)
-            hidden = await self._hiding.hide(
-                envelope, parts.name, name_key, before=before, live=live, homes=self._readers(envelope, spec)
-            )
-            envelope = hidden.envelope
-            if outcome and row:
-                envelope = await self._with_outcome(envelope, before, row, outcome)
-            envelope = carry_over_metadata(envelope, before)
-            noted = await self._sharing.attach_notes(envelope, parts.notes, live, self._readers(envelope, spec), insists=False)
-            if parts.kind == "PersistentVolumeClaim":
-                noted = noted._replace(envelope=self._enveloping.with_size(noted.envelope, parse_bytes(size_of(spec))))
-            noted, (data, annex) = await self._encode_to_fit(noted, before, insists=False)
-            contents = [*filter(None, (body, annex, noted.content)), *hidden.contents, *(secret.contents if secret else [])]
-            await self.copies.keep(contents, homes)
+            encoded = await self._encode(wanted, live, (row, before), sealed, name_key, readers)
+            data, annex = encoded.envelope
+            await self.copies.keep(encoded.contents, homes)
         expected = row.generation if row else Generation(0)
         finalizers = finalizer.BIT if parts.kind == "GitSource" and finalizer.is_held(spec) else 0
         with names_in_errors(parts.namespace, parts.name, parts.object_id):
@@ -237,14 +234,60 @@ class ChainWriter:
             record=parts.record,
             resources=parts.resources,
         )
-        written = with_name(with_metadata(written, new_row, envelope, noted.notes), hidden.name)
+        written = with_name(with_metadata(written, new_row, envelope, encoded.notes), encoded.name)
         if envelope.steering.ended != parts.steering.ended:
             self._show_with_record(written)
         if parts.kind == "Namespace" and envelope.steering.notes and shown_digest(written["metadata"]) == envelope.steering.notes:
-            has_moved = live is not None and not noted.notes and live["spec"].get("homePeers") != spec["homePeers"]
+            has_moved = live is not None and not encoded.notes and live["spec"].get("homePeers") != spec["homePeers"]
             if has_moved or self._projection.life(parts.object_id).name != readers.life:  # a life is named by its first envelope
                 written = await self.annotate(written, notes_of(written))
         return await self.name_keys.seal_to_homes(written) if parts.kind == "Namespace" else written
+
+    async def preview(self, wanted: Admitted, live: Obj | None, assumed_names: str = "") -> Obj | None:
+        """Encodes an object as :meth:`apply` does, and reads it without a key. See :class:`veil.api.ports.ObjectWriter`."""
+        if wanted.parts.kind == "Namespace":
+            wanted = self._with_defaults(wanted, live)
+            self._namespaces.check(wanted.spec)
+            assumed_names = wanted.spec.get(NAMES, "")
+        name_key = await self._hiding.preview_key(wanted.parts, live, assumed_names)
+        wanted = with_alias(wanted, name_key)
+        row, before = self._read_current(wanted.parts, live)
+        if wanted.parts.template is None:  # the digests of its images are public too
+            wanted = await self._with_builds(wanted, live, before)
+        readers = Homes(self._homes(wanted.parts.namespace), self._projection.life(wanted.parts.object_id).name)
+        sealed = await self._seal(wanted, live, before, readers, with_demand=False)
+        encoded = await self._encode(wanted, live, (row, before), sealed, name_key, readers)
+        return read_public(encoded.envelope.data, {sha256(content): content for content in encoded.contents})
+
+    async def _encode(
+        self,
+        wanted: Admitted,
+        live: Obj | None,
+        current: tuple[ObjectRow | None, Envelope | None],
+        sealed: SealedWorkload | None,
+        name_key: NameKey | None,
+        readers: Homes,
+    ) -> _EncodedObject:
+        """Returns all that leaves this node for the generation after ``current``. It sends nothing."""
+        (row, before), parts, spec = current, wanted.parts, wanted.spec
+        outcome = _lasting_outcome(wanted, live)
+        body = _encode_body(parts.body)
+        for_homes = seal_for_homes(parts, readers) if parts.kind in HOMES_KINDS else None
+        secret = sealed or for_homes
+        envelope = self._make_envelope(parts, before, secret, body)
+        hidden = await self._hiding.hide(
+            envelope, parts.name, name_key, before=before, live=live, homes=self._readers(envelope, spec)
+        )
+        envelope = hidden.envelope
+        if outcome and row:
+            envelope = await self._with_outcome(envelope, before, row, outcome)
+        envelope = carry_over_metadata(envelope, before)
+        noted = await self._sharing.attach_notes(envelope, parts.notes, live, self._readers(envelope, spec), insists=False)
+        if parts.kind == "PersistentVolumeClaim":
+            noted = noted._replace(envelope=self._enveloping.with_size(noted.envelope, parse_bytes(size_of(spec))))
+        noted, written = await self._encode_to_fit(noted, before, insists=False)
+        contents = [*filter(None, (body, written.annex, noted.content)), *hidden.contents, *(secret.contents if secret else [])]
+        return _EncodedObject(written, contents, noted.notes, hidden.name)
 
     async def _name_key(self, wanted: Admitted, live: Obj | None) -> NameKey | None:
         """Returns the key that hides the object's name and labels; None if they are public, or if the write can do without."""
@@ -494,7 +537,9 @@ class ChainWriter:
             )
         return row, envelope
 
-    async def _seal(self, wanted: Admitted, live: Obj | None, before: Envelope | None, homes: Homes) -> SealedWorkload | None:
+    async def _seal(
+        self, wanted: Admitted, live: Obj | None, before: Envelope | None, homes: Homes, *, with_demand: bool = True
+    ) -> SealedWorkload | None:
         """Seals the secret parts. Returns None if there are none, or if the previous ones stay valid."""
         if wanted.parts.resources is None:
             return None
@@ -510,7 +555,7 @@ class ChainWriter:
         contents = self._referenced_contents(wanted.parts)
         needs = with_contents(wanted.parts.resources.needs, contents)
         parts = replace(wanted.parts, resources=structs.replace(wanted.parts.resources, data_bytes=data_bytes, needs=needs))
-        return await seal_parts(parts, keys, homes, contents, extensible=self._enveloping.extensible)
+        return await seal_parts(parts, keys, homes, contents, extensible=self._enveloping.extensible, with_demand=with_demand)
 
     def _referenced_contents(self, parts: ObjectParts) -> Contents:
         """Returns the contents of the objects that a sealed template names."""

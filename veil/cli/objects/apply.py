@@ -9,6 +9,7 @@ from veil.cli.connection import NodeConnection, namespace_option, selector_optio
 from veil.cli.examples import examples
 from veil.cli.objects.batches import Deed, independent, several
 from veil.cli.objects.manifests import at_its_line, given_objects, in_namespace, manifest_options, to_apply, with_effect
+from veil.cli.objects.public_views import print_public
 from veil.cli.older_nodes import as_known_to
 from veil.cli.output import dump, print_warning, without_notes
 from veil.types import metadata_of
@@ -32,6 +33,7 @@ TRIES = 2
             "apply a manifest": "veil apply -f hello.yaml",
             "build a kustomization and apply it": "veil apply -k overlays/production",
             "check the manifests in a directory, and change nothing": "veil apply -f manifests/ --dry-run",
+            "see what other organisations could read": "veil apply -f hello.yaml --dry-run=server --show-public",
         }
     )
 )
@@ -45,6 +47,7 @@ TRIES = 2
     default="none",
     help="only check the manifests: on this machine (client), or on the node too (server, or no value)",
 )
+@click.option("--show-public", is_flag=True, help="with --dry-run=server: print what other organisations could read")
 @click.option("-o", "--output", type=click.Choice(["name", "json", "yaml"]), help="print the objects in this format")
 @click.option("--prune", is_flag=True, help="delete applied objects that are missing from the manifests; needs -l or --all")
 @click.option("--all", "everything", is_flag=True, help="with --prune: delete such objects whatever their labels")
@@ -58,6 +61,7 @@ def apply(
     kustomize: str | None,
     force_conflicts: bool,
     dry_run: str,
+    show_public: bool,
     output: str | None,
     prune: bool,
     everything: bool,
@@ -72,11 +76,16 @@ def apply(
 
     if prune and (bool(selector) == everything or dry_run == "client"):
         raise click.UsageError("--prune needs -l or --all, to say what it may delete. It does not work with --dry-run=client.")
+    if show_public and (dry_run != "server" or prune or output == "name"):
+        raise click.UsageError("--show-public needs --dry-run=server. It does not work with --prune or -o name.")
     is_selected = matching(labels=selector)
     node = None if dry_run == "client" else connection
     described = with_effect(given_objects(files, kustomize, node, namespace, recursive=recursive), node, namespace)
     described = [one for one in described if is_selected(one.obj)]
     given = to_apply(described, node, namespace)
+    if show_public:
+        print_public(connection, given, namespace, manager=MANAGER, force=force_conflicts, output=output)
+        return
 
     def name_of(obj: "Obj", written_as: str) -> str:
         """Programs read `-o name`, which keeps the stored kind."""

@@ -50,6 +50,9 @@ class TaskWriter:
         if not self._pool_for(wanted, live):
             self._writer.check(wanted, live)
 
+    async def preview(self, wanted: Admitted, live: Obj | None, assumed_names: str = "") -> Obj | None:
+        return None if self._pool_for(wanted, live) else await self._writer.preview(wanted, live, assumed_names)
+
     async def apply(self, wanted: Admitted, live: Obj | None) -> Obj:
         if not (pool := self._pool_for(wanted, live)):
             return await self._writer.apply(wanted, live)

@@ -81,6 +81,9 @@ class ClaimWriter:
         self._writer.check(self._with_claims(wanted, live), live)
         self._claims_to_spare(wanted, live)
 
+    async def preview(self, wanted: Admitted, live: Obj | None, assumed_names: str = "") -> Obj | None:
+        return await self._writer.preview(self._with_claims(wanted, live), live, assumed_names)
+
     async def apply(self, wanted: Admitted, live: Obj | None) -> Obj:
         """Anchors an object. A new workload goes where its claims are, and a new claim says if it waits for held data."""
         if wanted.parts.kind == KIND or has_data(wanted.spec):  # their names are needed to find claims

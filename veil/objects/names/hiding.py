@@ -27,6 +27,7 @@ from veil.wire.codec import sha256
 from veil.wire.compatibility import HIDDEN_NAMES
 from veil.wire.objects import KINDS, Envelope, SealedName, namespace_id, object_id
 from veil.wire.policy import least_version_in
+from veil.wire.sealed import new_content_key
 
 NAMES, HIDDEN, PUBLIC = "names", "Hidden", "Public"
 """The field of a Namespace's spec, and its values."""
@@ -119,6 +120,13 @@ class Hiding:
         for claim in held:
             remark(f"a deleted claim's name is lost here: `veil undelete pvc/{claim.name} -n {namespace}` takes it back")
         return self._keys.create(namespace_id(namespace))
+
+    async def preview_key(self, parts: ObjectParts, live: Obj | None, assumed_names: str) -> NameKey | None:
+        """Returns the key for a dry run. A namespace that does not exist has ``assumed_names``, and a key that is not kept."""
+        namespace = namespace_id(parts.namespace or parts.name)
+        if (space := self._projection.names.namespace_envelope(namespace)) is None:
+            return NameKey(new_content_key()) if assumed_names == HIDDEN else None
+        return await self._keys.get(namespace) if space.name_key and self.needs_key(parts, live) else None
 
     def _held_claims(self, namespace: str) -> list[Envelope]:
         """Returns the held claims of a deleted namespace of this operator, the last deleted first."""
