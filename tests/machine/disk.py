@@ -21,8 +21,8 @@ HOST, GUEST = "192.168.77.1", "192.168.77.2"
 SERVER = "systemd systemd-sysv systemd-resolved dbus udev linux-image-amd64 apparmor openssh-server ca-certificates e2fsprogs"
 """What Debian's installer puts on a server."""
 
-FEATURES = "curl busybox-static haproxy restic nfs-common nfs-kernel-server"
-"""What the pages on monitoring, images, sites, backups and NFS ask for, and a server for the last."""
+FEATURES = "curl busybox-static haproxy restic nfs-common nfs-kernel-server git"
+"""What the pages on monitoring, images, sites, backups and NFS ask for, a server for the last, and git to make a repository."""
 
 LATER = "docker.io ufw"
 """These are only downloaded: a test installs them beside the running node."""

@@ -12,7 +12,7 @@ import yaml
 from msgspec.structs import replace
 
 from tests.doubles.api import FakeNode
-from tests.unit.objects.world import World, cluster, envelope_of, valid
+from tests.unit.objects.world import World, cluster, envelope_of, introduce, valid
 from veil.access.role_book import RoleBook
 from veil.api.kinds import KINDS
 from veil.api.kubernetes.as_written import LAST_APPLIED
@@ -68,6 +68,7 @@ class HomeNode:
 async def home(tmp_path: Path) -> AsyncIterator[HomeNode]:
     async with cluster(1) as world:
         await world.first.chain.set_policy(write_policy(NEW_CLUSTER))
+        await introduce(world.first, "home")
         await world.settle()
         served = FakeNode(tmp_path)
         served.roles = RoleBook(tmp_path / "roles", world.first.store, str.encode, served.sources.clock)

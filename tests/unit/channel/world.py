@@ -145,7 +145,8 @@ class World:
             await self.join(node)
         first = self.nodes[0]
         await first.chain.set_policy(encode(changed(ClusterPolicy(), {"channel": bytes.fromhex(CONTRACT[2:])})))
-        await first.chain.apply_object(NAMESPACE, SPACE, Generation(0), b"space")
+        space = encode(Envelope(kind="Namespace", namespace="", name="default", uid=bytes(16)))
+        await first.chain.apply_object(NAMESPACE, SPACE, Generation(0), space)
         await self.set_homes(self.nodes[: self.homes])
         for node in self.nodes[1:]:
             await first.chain.set_access(HALF, node.signer.address, Right.WRITE)

@@ -1,17 +1,22 @@
 """What a template's tags stand for is found out once, and goes to all replicas with the template."""
 
 from collections.abc import AsyncIterator
+from pathlib import Path
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
+from msgspec.structs import replace
 
 from tests.doubles.api import a_workload
+from tests.unit.access.whole_node import whole_node
 from tests.unit.objects.world import World, cluster, envelope_of, valid
 from veil.agent.plan.builds import by_digest
 from veil.manifest.references import Objects
 from veil.types import Digest, Obj
 from veil.wire.codec import decode
 from veil.wire.objects import Body, SealedPart
+from veil.wire.policy import NEW_CLUSTER, write_policy
 from veil.wire.sealed import home_key, open_part
 
 TAG = "registry.example/app:1"
@@ -81,3 +86,14 @@ def test_what_is_never_pulled_stays_what_was_loaded() -> None:
     containers = [{"image": TAG, "imagePullPolicy": "Never"}, {"image": TAG}]
     loaded, pulled = by_digest({"containers": containers}, {TAG: "sha256:1"})["containers"]
     assert (loaded["image"], pulled["image"]) == (TAG, f"{TAG}@sha256:1")
+
+
+@pytest.mark.parametrize("is_default", [True, False])
+async def test_a_cluster_that_seals_by_default_pins_tags_without_a_login(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_default: bool
+) -> None:
+    async with whole_node(tmp_path) as whole:
+        whole.world.write(lambda writer: writer.put_policy(write_policy(replace(NEW_CLUSTER, sealed_by_default=is_default))))
+        monkeypatch.setattr(whole.node.work.hosting.builds, "of", asked := AsyncMock(return_value={}))
+        await whole.node.upkeep.writer._with_builds(valid(workload(confidential=True)), None, None)
+    assert asked.call_args.kwargs["needs_login"] is not is_default
