@@ -94,6 +94,9 @@ test-founding: setup package-offline .setup/nspawn ## by the manual alone: three
 	@$(BIN)/python -m tests.package.systems 13
 	@$(PYTEST) -s tests/organisations/test_founding.py
 
+test-marked-words: setup ## a marked word in every field of every kind on a founded cluster, and what others read of them (five minutes; root)
+	@VEIL_TEST_CLUSTER=founded $(PYTEST) tests/e2e/founded/test_marked_words.py
+
 test-founded: setup $(GETH) $(COMETBFT) ## `veil dev up --founded` on the members' chain: the manual's examples, one machine off, a power cut (a quarter of an hour; root)
 	@VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" VEIL_TEST_CLUSTER=members \
 		$(PYTEST) tests/e2e/founded tests/e2e/manual tests/e2e/test_restart.py

@@ -18,9 +18,10 @@ class Captured(NamedTuple):
     content: bytes
 
 
-def read_capture(path: Path) -> Iterator[Captured]:
-    """All complete records of ``path``, in order."""
+def read_capture(path: Path, offset: int = 0) -> Iterator[Captured]:
+    """All complete records of ``path`` from the byte ``offset`` on, in order."""
     with path.open("rb") as file:
+        file.seek(offset)
         while len(head := file.read(4)) == 4:
             (length,) = struct.unpack(">I", head)
             record = file.read(length)
