@@ -116,7 +116,7 @@ PUBLIC_FIELDS = (
     ),
     PublicField(
         "names and labels, also those of a StatefulSet's claims and a CronJob's runs",
-        "The namespace has `names: Public`, or was created while the cluster allowed nodes before 0.9.0.",
+        "The namespace has `names: Public`, or has no `names` because the cluster allowed older nodes at its creation.",
         ("name", "labels"),
         ("metadata.name", "metadata.labels"),
         occasion=Occasion.PUBLIC_NAMES,
