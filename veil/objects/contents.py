@@ -44,7 +44,7 @@ class Contents:
         self._identity = identity
         self._projection = projection
         self._bodies = BoundedDict[Digest, Body](CACHE_MAX)
-        self._names = BoundedDict[tuple[ObjectId, str, Digest, bytes], SealedName](CACHE_MAX)
+        self._names = projection.names.opened
         self._parts = BoundedDict[_PartId, bytes](CACHE_MAX)
         self._keys = BoundedDict[_PartId, Secret | None](CACHE_MAX)
         self._lent: dict[Digest, tuple[bytes, Secret]] = {}
@@ -67,7 +67,7 @@ class Contents:
     async def name(self, envelope: Envelope, key: NameKey) -> SealedName:
         """Returns the name and labels that the envelope leaves out. Raises MeshUnavailable, Untrusted."""
         digest = Digest(envelope.steering.sealed_name)
-        if (known := (envelope.object_id, envelope.kind, digest, key.fingerprint)) not in self._names:
+        if (known := (envelope.object_id, envelope.kind, digest, key)) not in self._names:
             self._names[known] = open_name(await self.sealed_part(envelope, digest), envelope, key)
         return self._names[known]
 

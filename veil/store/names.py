@@ -9,7 +9,7 @@ from veil.store.objects import ObjectStore
 from veil.store.rows import ObjectRow
 from veil.types import NamespaceId, Obj, ObjectId, namespace_object_id, public_name
 from veil.wire.aliases import NameKey, is_alias
-from veil.wire.objects import ENVELOPES_REMEMBERED, KINDS, Envelope, namespace_id, object_id
+from veil.wire.objects import ENVELOPES_REMEMBERED, KINDS, Envelope, SealedName, namespace_id, object_id
 
 
 class NameBook:
@@ -20,6 +20,8 @@ class NameBook:
         self._life = life
         self._keys: dict[NamespaceId, tuple[bytes, bytes, NameKey]] = {}
         self._learnt = BoundedDict[ObjectId, str](ENVELOPES_REMEMBERED)
+        self.opened = BoundedDict[tuple[ObjectId, str, bytes, NameKey], SealedName](ENVELOPES_REMEMBERED)
+        """The names that this node has sealed or opened, by id, kind, digest and key. A write then reads none back."""
         self.revision = 0
         """Rises when the keys change."""
 

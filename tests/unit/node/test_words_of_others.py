@@ -78,6 +78,8 @@ FREE = {
     "MeterSums.side": COMPARED,
     "DrawnOpen.circuit": COMPARED,
     "Envelope.labels": COMPARED,
+    "SealedName.labels": COMPARED,
+    "SealedName.name": f"{CHECKED}: veil.objects.names.sealed_name",
     "Envelope.name": f"{CHECKED}: veil.store.envelopes",
     "Envelope.namespace": f"{CHECKED}: veil.store.envelopes",
     "Envelope.node_selector": COMPARED,

@@ -167,6 +167,7 @@ class Hiding:
         if key is not None and (before is None or await self._has_changed(sealed, before, live, key)):
             contents.append(seal_name(sealed, envelope.object_id, key))
             envelope = with_steering(envelope, sealed_name=sha256(contents[-1]))
+            self._projection.names.opened[envelope.object_id, kind, envelope.steering.sealed_name, key] = sealed
         return HiddenEnvelope(envelope, sealed, tuple(contents))
 
     async def _has_changed(self, wanted: SealedName, before: Envelope, live: Obj | None, key: NameKey) -> bool:
