@@ -49,7 +49,6 @@ from veil.kube_rules.selectors import Match, dig, lasting, selector
 from veil.kube_rules.strategic import strategic as strategic_merge
 from veil.manifest import earlier_releases
 from veil.manifest.claims import terminating as claim_terminating
-from veil.manifest.confidential import as_undecided, is_undecided, public_warnings, with_confidential
 from veil.manifest.git_sources import unmasked
 from veil.manifest.kubernetes.bare_pods import OF_INSTANCE, workload_name
 from veil.manifest.kubernetes.disruption_budgets import is_unshared
@@ -60,6 +59,7 @@ from veil.manifest.network.node_ports import with_node_ports
 from veil.manifest.records import record_of
 from veil.manifest.schemas import API_VERSION
 from veil.manifest.validation import secret_reach
+from veil.manifest.values.confidential import as_undecided, is_undecided, public_warnings, with_confidential
 from veil.manifest.values.located import as_is
 from veil.objects.assemble import with_own_annotations
 from veil.objects.canonical import Admitted

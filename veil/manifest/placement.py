@@ -7,10 +7,9 @@ from veil.manifest.datasets import datasets_of
 from veil.manifest.values import organisations
 from veil.manifest.values.located import Path
 from veil.types import Obj
-from veil.wire.affinity import LabelTest, NodeAffinity, matches
-from veil.wire.apart import Apart
 from veil.wire.datasets import DATASETS_PER_TEMPLATE_MAX
 from veil.wire.objects import Envelope
+from veil.wire.placement_rules import Apart, LabelTest, NodeAffinity, matches
 
 _WITH_VALUES = ("In", "NotIn")
 

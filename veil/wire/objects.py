@@ -14,13 +14,12 @@ from msgspec.structs import replace
 
 from veil.errors import LimitExceeded, WireInvalid
 from veil.types import Figures, NamespaceId, ObjectId, namespace_of
-from veil.wire.affinity import NodeAffinity
-from veil.wire.apart import APART_RULES_MAX, Apart
 from veil.wire.codec import ExtensibleMessage, Message, canonical, decode, encode, fields_of
 from veil.wire.datasets import DATASETS_PER_TEMPLATE_MAX, Tag
 from veil.wire.names import LONG_NAME_MAX_CHARS
 from veil.wire.needs import ContainerResources, MachineNeeds
 from veil.wire.offers import runtime_labels
+from veil.wire.placement_rules import APART_RULES_MAX, Apart, NodeAffinity
 from veil.wire.released.envelope import EnvelopeV4
 from veil.wire.released.resources import ResourcesV1
 from veil.wire.scalars import LABELS_MAX, Bytes16, Bytes32, Labels, OptionalDigest, Taints, UInt

@@ -31,9 +31,9 @@ from veil.errors import ManifestInvalid
 from veil.manifest.validation.validate import read
 from veil.types import Obj, SystemClock, SystemRandom
 from veil.wire import compatibility
-from veil.wire.apart import Apart
 from veil.wire.compatibility import ANY_VERSION, Release
 from veil.wire.objects import KINDS, Envelope, object_id, read_envelope
+from veil.wire.placement_rules import Apart
 from veil.wire.policy import NEW_CLUSTER, write_policy
 
 RAISE = "veil policy set --least-version 0.6.0"

@@ -25,7 +25,7 @@ from veil.placement.coordinator.offers import OffersApart
 from veil.placement.rules.apart import DomainRule, Tally
 from veil.placement.rules.policies import APART
 from veil.types import PeerId
-from veil.wire.apart import Apart
+from veil.wire.placement_rules import Apart
 from veil.wire.policy import ClusterPolicy
 
 ONE, EIGHT = 0.25, (1.20, 1.35)

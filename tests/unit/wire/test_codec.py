@@ -13,12 +13,11 @@ from hypothesis import strategies as st
 
 from tests.seeds import SEED
 from veil.errors import LimitExceeded, WireInvalid
-from veil.wire.affinity import LabelTest
-from veil.wire.apart import Apart
 from veil.wire.codec import MESSAGE_MAX_BYTES, decode, digest, encode, sha256
 from veil.wire.nodes import NodeInfo
 from veil.wire.objects import ENVELOPE_MAX_BYTES, Body, Envelope, encode_envelope, same_template
 from veil.wire.placement.rounds import Accept, Commit
+from veil.wire.placement_rules import Apart, LabelTest
 from veil.wire.released.node_info import NodeInfoV3
 from veil.wire.steering import Steering
 
@@ -223,6 +222,7 @@ CHANGES: dict[str, Any] = {
     "node_affinity": ((LabelTest(key="disk", operator="Exists"),),),
     "datasets": (bytes(8),),
     "organisations": (bytes(20),),
+    "name_key": bytes(16),
 }
 
 

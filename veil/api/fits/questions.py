@@ -15,9 +15,9 @@ from veil.api.fits.ports import TrialTerms
 from veil.api.sources import ApiSources
 from veil.client import fits
 from veil.errors import ConfigInvalid, DeadlineExceeded, Forbidden, LimitExceeded, NotFound, NotSeenYet, VeilError
-from veil.manifest.confidential import with_confidential
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.steering import places_of
+from veil.manifest.values.confidential import with_confidential
 from veil.objects.canonical import Admitted
 from veil.rollout.trial_limits import TRIAL_LIFE_MAX_S
 from veil.types import Obj

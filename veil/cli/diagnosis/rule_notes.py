@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping
 
 from veil.manifest.placement import affinity_of, selects_node
 from veil.types import Obj
-from veil.wire.affinity import LabelTest, matches
+from veil.wire.placement_rules import LabelTest, matches
 
 _REGION_LABEL = "topology.kubernetes.io/region"
 

@@ -11,8 +11,8 @@ from veil.manifest.kubernetes.node_affinity import PREFERRED, REQUIRED
 from veil.manifest.placement import rule
 from veil.manifest.values.located import Path
 from veil.types import LABEL_WORKLOAD, Obj
-from veil.wire.apart import SKEW_MAX
 from veil.wire.offers import HOSTNAME_LABEL, ORGANISATION_LABEL
+from veil.wire.placement_rules import SKEW_MAX
 
 CONSTRAINTS = "topologySpreadConstraints"
 

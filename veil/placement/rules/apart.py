@@ -17,8 +17,8 @@ from dataclasses import dataclass, replace
 from veil.placement import reasons
 from veil.store.rows import NodeRow
 from veil.types import PeerId
-from veil.wire.apart import Apart, DomainKind
 from veil.wire.placement.rounds import Exclusion
+from veil.wire.placement_rules import Apart, DomainKind
 
 REGION_LABEL = "topology.kubernetes.io/region"
 """Nodes without this label count as one region."""

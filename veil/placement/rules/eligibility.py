@@ -20,10 +20,10 @@ from veil.store.envelopes import demand_in
 from veil.store.organisations import is_among, organisations_for
 from veil.store.rows import NodeRow
 from veil.types import Generation, ObjectId, PeerId, RoundId
-from veil.wire.affinity import matches
 from veil.wire.datasets import DatasetOffer
 from veil.wire.nodes import CircuitInfo, KeyEpoch, Profile, labels_digest
 from veil.wire.objects import KINDS, DemandEnvelope, Envelope, demand_id, read_envelope
+from veil.wire.placement_rules import matches
 
 WORKLOAD = KINDS["Workload"]
 DEMAND = KINDS["Demand"]

@@ -27,9 +27,8 @@ from veil.manifest.validation.validate import read
 from veil.manifest.values.located import path_text
 from veil.objects.canonical import Admitted, make_envelope
 from veil.types import Obj
-from veil.wire.affinity import LabelTest
-from veil.wire.apart import Apart
 from veil.wire.objects import Envelope
+from veil.wire.placement_rules import Apart, LabelTest
 
 
 def stored(written: Obj) -> Obj:

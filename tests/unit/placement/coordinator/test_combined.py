@@ -11,8 +11,8 @@ from tests.unit.placement.simulator.groups import GROUP_SETTINGS
 from veil.placement import reasons
 from veil.placement.ports import Asker
 from veil.placement.rules.policies import Traits
-from veil.wire.apart import Apart
 from veil.wire.placement.rounds import InstanceStatus
+from veil.wire.placement_rules import Apart
 from veil.wire.steering import place_of
 
 ONE_EACH = Apart(by="Organisation")

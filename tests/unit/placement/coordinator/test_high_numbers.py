@@ -9,7 +9,7 @@ from tests.unit.placement.simulator.doubles import use_cheap_signatures
 from veil.placement import reasons
 from veil.placement.rules.policies import Traits
 from veil.types import ReplicaKey
-from veil.wire.apart import Apart
+from veil.wire.placement_rules import Apart
 
 
 class ScaledWorld(ApartWorld):

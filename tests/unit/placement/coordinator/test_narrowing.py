@@ -10,7 +10,7 @@ from veil.placement import reasons
 from veil.placement.coordinator import narrowing, openings
 from veil.placement.ports import Asker
 from veil.placement.rules.policies import Traits
-from veil.wire.apart import Apart
+from veil.wire.placement_rules import Apart
 from veil.wire.steering import place_of
 
 ONE_EACH = Apart(by="Organisation")

@@ -10,7 +10,7 @@ from tests.unit.placement.simulator.nodes import HISTORIES, seeds
 from tests.unit.placement.simulator.world import World
 from veil.placement.coordinator.coordinator import Coordinator
 from veil.wire import compatibility
-from veil.wire.apart import Apart
+from veil.wire.placement_rules import Apart
 
 ORGANISATIONS = "aaabbc"
 SEEDS_MIN = 12

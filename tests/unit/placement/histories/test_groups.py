@@ -20,9 +20,9 @@ from veil.placement.effects import Append
 from veil.placement.rules.ranking import Ranking, shard_of
 from veil.placement.winner.holds import Holds
 from veil.types import Figures
-from veil.wire.apart import Apart
 from veil.wire.placement.groups import KeepPlaces
 from veil.wire.placement.rounds import Bound
+from veil.wire.placement_rules import Apart
 
 pytestmark = pytest.mark.simulation
 

@@ -9,7 +9,7 @@ from tests.unit.placement.simulator.table import Table
 from veil.placement.ports import Asker
 from veil.placement.rules.company import has_company
 from veil.placement.rules.eligibility import eligible_nodes, find_workload
-from veil.wire.affinity import LabelTest
+from veil.wire.placement_rules import LabelTest
 
 LABELS = [{"arch": "amd64", "gpu": ""}, {"arch": "amd64"}, {"arch": "arm64"}, {}]
 

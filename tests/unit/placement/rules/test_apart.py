@@ -19,10 +19,10 @@ from veil.placement.rules.decision import shown_max
 from veil.placement.rules.draws import CandidateDraws
 from veil.placement.rules.eligibility import circuit_of, find_workload
 from veil.placement.rules.policies import SPREAD
-from veil.wire.apart import Apart
 from veil.wire.codec import encode
 from veil.wire.objects import read_envelope
 from veil.wire.placement.rounds import Exclusion, Release
+from veil.wire.placement_rules import Apart
 
 
 def rows_of(organisations):
