@@ -57,7 +57,7 @@ def cost_of(client: BlockingClient, chain: Web3, resource: Resource, obj: Obj) -
     client.apply(resource, obj, manager="bench")
     time_s = time.perf_counter() - began_s
     namespace, logs = namespace_id(obj["metadata"]["namespace"]), chain.eth.get_logs({"fromBlock": first})
-    transactions = {log["transactionHash"] for log in logs if namespace in b"".join((*log["topics"], log["data"]))}
+    transactions = {log["transactionHash"] for log in logs if bytes(namespace) in b"".join((*log["topics"], log["data"]))}
     assert transactions, "the write has no transaction: use a cluster without a state channel"
     return Cost(time_s, sum(chain.eth.get_transaction_receipt(digest)["gasUsed"] for digest in transactions))
 
