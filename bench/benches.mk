@@ -7,7 +7,7 @@ bench-at-rest: setup ## a member's memory and processor time at rest, beside one
 	@$(BIN)/python -m bench.at_rest 0.8.0
 
 bench-writes: setup ## time and gas of a write, sealed with hidden names beside public (five minutes; OPTIONS=; root)
-	@$(BIN)/python -m bench.writes $(OPTIONS)
+	@$(BIN)/python -m bench.chain.writes $(OPTIONS)
 
 bench-tasks: setup .setup/kubernetes ## 500 short Pods in a TaskPool, beside Kubernetes (6 minutes; OPTIONS=; root)
 	@$(BIN)/python -m bench.tasks --beside kubernetes $(OPTIONS)

@@ -1,14 +1,15 @@
 """Defines the client that commands use. It reports a missing object in the words of `veil`, where the API uses kubectl's."""
 
 import re
+from contextlib import suppress
 from dataclasses import replace
 
 from veil.cli.hints import in_namespace
 from veil.cli.missing import ObjectMissing
 from veil.client.blocking import BlockingClient
-from veil.client.kinds import NAMESPACES, RESOURCES
+from veil.client.kinds import CLUSTERPOLICIES, NAMESPACES, RESOURCES
 from veil.client.requests import PERMITTED, Call
-from veil.errors import NotFound, VeilError
+from veil.errors import Forbidden, NotFound, VeilError
 from veil.types import Obj
 from veil.wire.released import sentences
 
@@ -34,3 +35,11 @@ class CommandClient(BlockingClient):
             if resource is None:
                 raise
             raise ObjectMissing(self, name, namespace if resource.namespaced else "", resource, hint=error.hint) from error
+
+
+def policy_spec(client: BlockingClient) -> Obj:
+    """Returns the spec of the ClusterPolicy; empty if the node has none, or the caller may not read it."""
+    with suppress(Forbidden, NotFound):
+        for policy in client.list(CLUSTERPOLICIES)["items"]:
+            return dict(policy["spec"])
+    return {}

@@ -45,11 +45,11 @@ from veil.objects.metadata.notes import ObjectNotes, notes_of, shown_digest
 from veil.objects.metadata.owners import row_of
 from veil.objects.metadata.sharing import NotedEnvelope, Sharing, carry_over_metadata, has_only_annotations, with_steering
 from veil.objects.names.anchoring import KeyAnchoring
+from veil.objects.names.errors import names_in_errors
 from veil.objects.names.hiding import HIDDEN, NAMES, Hiding, with_alias
 from veil.objects.names.keys import NameKeys
 from veil.objects.names.sealed_name import with_name
 from veil.objects.namespaces import Namespaces
-from veil.objects.naming import names_in_errors
 from veil.objects.outcomes import SILENCE_MAX_S, ReadBack, before_sending, while_sending
 from veil.objects.public_view import read_public
 from veil.objects.sealing import EpochKeys, Homes, SealedForHomes, SealedWorkload, seal_for_homes, seal_parts

@@ -89,7 +89,7 @@ ALONE = {
 ON_A_CLUSTER = {
     "bench.rounds": ShortRun("--rounds 1 --json", "round_s"),
     "bench.apply": ShortRun("--rows three --runs 1 --json", "three_s"),
-    "bench.writes": ShortRun("--dir {directory} --pairs 1 --json", "gas_ratio"),
+    "bench.chain.writes": ShortRun("--dir {directory} --pairs 1 --json", "gas_ratio"),
     "bench.tasks": ShortRun("--tasks 2 --json", "transactions_per_task"),
     "bench.cost": ShortRun("--replicas 1 --runs 1 --json", "taken"),
     "bench.footprint": ShortRun("--dir {directory} --seconds 0.1 --json", "idle_rss_mb"),

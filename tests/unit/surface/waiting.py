@@ -17,8 +17,8 @@ from veil.client.kubeconfig import write
 from veil.manifest.kubernetes.volume_claims import KIND
 
 PAUSES = (
-    "cli.objects.backup.POLL_S",
-    "cli.objects.restore.POLL_S",
+    "cli.objects.claims.backup.POLL_S",
+    "cli.objects.claims.restore.POLL_S",
     "node.backups.errands.POLL_S",
     "node.backups.restores.POLL_S",
 )

@@ -2,9 +2,9 @@
 
 from collections.abc import Iterator
 
+from veil.cli.command_client import policy_spec
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.client.blocking import BlockingClient
-from veil.client.cluster_policy import policy_spec
 from veil.wire.compatibility import SEALED_BY_DEFAULT, release_of
 
 

@@ -78,9 +78,9 @@ def diff(
     Secrets are masked, and so are the variables and files of a confidential workload. A masked value that would change is marked
     on both sides.
     """
+    from veil.cli.command_client import policy_spec
     from veil.cli.objects.apply import CONFLICT_HINT, MANAGER
     from veil.cli.objects.differences import difference
-    from veil.client.cluster_policy import policy_spec
     from veil.client.kinds import ROLES, of_object
     from veil.errors import Conflict, NotFound
     from veil.manifest.git_sources import masked

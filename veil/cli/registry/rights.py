@@ -118,7 +118,7 @@ async def _change(
 ) -> dict[str, Any]:
     from veil.chain.records import Right
     from veil.errors import Conflict
-    from veil.objects.naming import names_in_errors
+    from veil.objects.names.errors import names_in_errors
     from veil.wire.objects import namespace_id
 
     half, meant = namespace_id(namespace), Right(sum(Right[name.upper()] for name in set(names)))

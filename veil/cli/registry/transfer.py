@@ -67,7 +67,7 @@ def transfer(namespace: str, account: "Address | None", role: str | None, output
     """
     from veil.chain.records import role_address, role_id
     from veil.errors import ConfigInvalid
-    from veil.objects.naming import names_in_errors
+    from veil.objects.names.errors import names_in_errors
 
     if (account is None) == (not role):
         raise ConfigInvalid("name exactly one new owner", hint="name an account, or a role with --role")

@@ -4,7 +4,7 @@ import click
 
 from veil.cli.connection import NodeConnection, namespace_option
 from veil.cli.examples import examples
-from veil.cli.objects.backup_reports import claim_named, output_option
+from veil.cli.objects.claims.backup_reports import claim_named, output_option
 from veil.cli.output import dump
 
 

@@ -1,4 +1,4 @@
-"""What privacy costs a write: ``python -m bench.writes [--pairs 30] [--dir DIR] [--json]``.
+"""What privacy costs a write: ``python -m bench.chain.writes [--pairs 30] [--dir DIR] [--json]``.
 
 A founded cluster gets the same objects in two namespaces: sealed under hidden names, and with public names and templates. The
 two take turns in going first. A time is that of one request to the owner's node, which answers once it has read the write back
@@ -95,7 +95,7 @@ def measure(layout: Layout, pairs: int) -> dict[str, dict[str, float]]:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(prog="python -m bench.writes", description="What privacy costs a write.")
+    parser = argparse.ArgumentParser(prog="python -m bench.chain.writes", description="What privacy costs a write.")
     parser.add_argument("--pairs", type=int, default=30, help="of each write")
     parser.add_argument("--dir", type=Path, help="use this running cluster on anvil instead of founding one")
     parser.add_argument("--json", action="store_true", help="one line of JSON")

@@ -9,7 +9,7 @@ import click
 from veil.cli.connection import NodeConnection, namespace_option
 from veil.cli.examples import examples
 from veil.cli.groups import CommandGroup
-from veil.cli.objects.backup_reports import POLL_S, claim_named, output_option, steps, timeout_option, until
+from veil.cli.objects.claims.backup_reports import POLL_S, claim_named, output_option, steps, timeout_option, until
 from veil.cli.output import columns, dump, print_warning
 from veil.output.printable import printable
 

@@ -3,7 +3,7 @@
 import pytest
 
 from veil.errors import Conflict, Forbidden
-from veil.objects.naming import names_in_errors
+from veil.objects.names.errors import names_in_errors
 from veil.wire.objects import object_id
 
 HELLO, SHOP = object_id("shop", "hello").hex(), object_id("shop", "").hex()
