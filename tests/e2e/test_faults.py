@@ -63,7 +63,7 @@ def test_a_killed_nodes_containers_are_adopted(cluster: Cluster, manifest: Calla
     time.sleep(SETTLE_S)
     assert cluster.task_pids(name).items() >= before.items(), "a container was restarted instead of adopted"
     assert replicas(cluster) == each_once
-    assert cluster.veil("get", "workload", "adopted", at=name).returncode == 0
+    assert cluster.get("workload", "adopted")["metadata"]["uid"] in cluster.veil("get", "workloads", "-o", "json", at=name).stdout
     cluster.veil("delete", "workload", "adopted", "pinned")
     eventually(lambda: not any(cluster.all_containers().values()), what="no container left")
 

@@ -105,7 +105,8 @@ def play_member(cluster: Cluster) -> None:
     """The third node's disk, its API, and everything that anybody was given."""
     assert hits(files(cluster, THIRD)) == set()
     assert hits(given(cluster)) == set()
-    shown = cluster.veil("get", "workload", "okapi", "-o", "json", at=THIRD).stdout.encode()
+    shown = cluster.veil("get", "workloads", "-o", "json", at=THIRD).stdout.encode()
+    assert json.loads(shown)["items"]
     assert not any(needle in shown for needle in NEEDLES)
     listed = json.loads(cluster.veil("get", "instances", "-A", "-o", "json", at=THIRD).stdout)["items"]
     assert {one["status"]["node"] for one in listed if one["metadata"]["namespace"] == NAMESPACE} <= {THIRD}
@@ -158,7 +159,7 @@ def play_viewer(cluster: Cluster) -> None:
     """The third node shows the workload while its operator may view it, and has forgotten it afterwards."""
 
     def is_shown() -> bool:
-        return TOKEN in cluster.veil("get", "workload", "okapi", "-o", "json", at=THIRD).stdout.encode()
+        return TOKEN in cluster.veil("get", "workloads", "-o", "json", at=THIRD).stdout.encode()
 
     (account,) = [node["status"]["operator"] for node in cluster.get("nodes") if node["metadata"]["name"] == THIRD]
     owner = ("--dir", cluster.node(HOME)["directory"])

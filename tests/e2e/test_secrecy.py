@@ -14,8 +14,9 @@ import pytest
 
 from tests.e2e.cluster.chain_state import stored_bytes
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
-from tests.e2e.cluster.names import SECOND
+from tests.e2e.cluster.names import IS_FOUNDED, SECOND
 from tests.waiting import eventually
+from veil.types import public_name
 
 pytestmark = [pytest.mark.e2e]
 
@@ -106,7 +107,8 @@ def test_other_nodes_show_no_resources(cluster: Cluster, manifest: Callable[...,
     try:
         here = cluster.get("workload", "shown")
         assert here["spec"]["template"]["containers"][0]["resources"]["requests"]["memory"]
-        there = eventually(lambda: cluster.veil("get", "workload", "shown", "-o", "json", check=False, at=SECOND).stdout)
+        name = public_name(here) if IS_FOUNDED else "shown"  # all operators of a plain cluster are editors
+        there = eventually(lambda: cluster.veil("get", "workload", name, "-o", "json", check=False, at=SECOND).stdout)
         assert str(DEMAND_MEMORY_BYTES) not in there
         assert "requests" not in json.dumps(json.loads(there)["spec"])
     finally:

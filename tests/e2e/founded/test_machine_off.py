@@ -18,6 +18,7 @@ from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
 from tests.e2e.cluster.machine import processes_of
 from tests.e2e.cluster.names import HOME, KIND, SECOND, THIRD
 from tests.waiting import eventually
+from veil.store.names import object_of
 
 pytestmark = [pytest.mark.e2e, pytest.mark.founded, pytest.mark.own_node, pytest.mark.lasting, pytest.mark.timeout(600)]
 
@@ -86,7 +87,8 @@ def test_the_others_go_on_working_and_the_chain_gets_it_all(
     audited = cluster.veil("audit", "{shard}-{sequence}-0".format(**appends()[0]), "-o", "json", check=False)
     assert json.loads(audited.stdout)["verdict"] == "agreed", audited.stdout
     at_third = json.loads(cluster.veil("get", "workloads", "-o", "json", at=THIRD).stdout)["items"]
-    assert {each["metadata"]["name"]: each["spec"]["replicas"] for each in at_third} == {"before": 3, "meanwhile": 2}
+    wanted = {cluster.workload_id("before"): 3, cluster.workload_id("meanwhile"): 2}
+    assert {object_of(each): each["spec"]["replicas"] for each in at_third} == wanted
     assert "has-to-wait" not in cluster.veil("get", "namespaces").stdout
     assert cluster.all_containers() == running
     cluster.veil("delete", "workloads", "--all")

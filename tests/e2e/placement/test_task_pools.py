@@ -69,7 +69,8 @@ async def test_a_pod_and_a_job_share_a_slot_and_a_claim(cluster: Cluster, tmp_pa
 
         instances = [one for one in cluster.get("instances") if one["spec"]["workload"].startswith("pooled")]
         assert (len(instances), len({one["status"]["placement"]["leaf"] for one in instances})) == (3, 1)
-        assert "pooled-" not in cluster.veil("get", "workloads", at=SECOND).stdout
+        uid = cluster.get("workload", "pooled-job")["metadata"]["uid"]
+        assert uid not in cluster.veil("get", "workloads", "-o", "json", at=SECOND).stdout
         await api.delete(JOBS, "pooled-job", NAMESPACE)
         await api.delete(PODS, name, NAMESPACE)
     cluster.veil("delete", "-f", str(file))

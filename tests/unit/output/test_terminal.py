@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
-from veil.cli.objects import backup_reports
+from veil.cli.objects.claims import backup_reports
 from veil.cli.output import progress
 from veil.dev.steps import Steps
 from veil.output.printable import printable
