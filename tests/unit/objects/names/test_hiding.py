@@ -5,7 +5,8 @@ import asyncio
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.node.records.home import Home, claim, deployment, statefulset
+from tests.doubles.clocks import LoopClock
+from tests.unit.node.records.home import YOU, Home, claim, deployment, statefulset
 from tests.unit.objects.names.members import SPACE, Members, labelled, names
 from veil.api.ports import Caller
 from veil.api.targets import Options, parse_target
@@ -14,11 +15,15 @@ from veil.chain.records import Right
 from veil.errors import Conflict, Forbidden, ManifestInvalid, MeshUnavailable
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.node.instances.claims import kept_data
+from veil.node.instances.holders import Holders
 from veil.node.instances.replicas import wanted_replicas
+from veil.node.peers.names import KnownNames
 from veil.objects.contents import Contents
 from veil.objects.metadata.sharing import with_steering
 from veil.objects.names.sealed_name import seal_name
+from veil.objects.outdated import KEPT_S, OutdatedContents
 from veil.rollout.instance import new_instance
+from veil.services.policies import passes, policies_of
 from veil.store.names import object_of
 from veil.types import Digest, Generation
 from veil.wire.aliases import is_alias, public_name_in
@@ -168,3 +173,31 @@ async def test_the_choice_is_made_once_and_needs_the_least_version(members: Memb
     await members.home.apply(SCAN)
     await members.sync()
     assert names(members.stranger) == ["okapi"]
+
+
+async def test_members_drop_a_deleted_object_s_sealed_name(members: Members) -> None:
+    await members.home.apply(SCAN)
+    await members.sync()
+    nodes, digest = members.world.nodes, only_workload(members).steering.sealed_name
+    sweepers = [OutdatedContents(node.mesh, node.projection, LoopClock()) for node in nodes]
+    await members.home.pass_time(1)
+    await members.home.delete("Deployment", "okapi")
+    for waited_s, is_kept in ((0, True), (KEPT_S + 1, False)):
+        await asyncio.sleep(waited_s)
+        await asyncio.gather(*(sweeper.sync() for sweeper in sweepers))
+        assert any(digest in node.mesh.blobs for node in nodes) == is_kept
+
+
+async def test_hosts_get_only_the_names_that_their_guests_can_look_up(members: Members) -> None:
+    home, server = members.home, deployment("web")
+    server["spec"]["template"]["spec"]["containers"][0]["ports"] = [{"containerPort": 80}]
+    await home.apply(SCAN, server)
+    spec = {"podSelector": {"matchLabels": {"app": "web"}}, "ingress": [{"from": [{"podSelector": SCAN["spec"]["selector"]}]}]}
+    policies = parse_target("/apis/networking.k8s.io/v1/namespaces/default/networkpolicies")
+    await home.verbs.create(YOU, policies, {"metadata": {"name": "tapir"}, "spec": spec}, Options())
+    await members.sync()
+    answer = KnownNames(home.store, home.node.projection, Holders(1.0), LoopClock()).answer(SPACE)
+    assert [word in answer.encoded(None) for word in (b"web", b"okapi", b"tapir")] == [True, False, False]
+    web, okapi = (home.desired(home.binding(name), 3).alias for name in ("web", "okapi"))
+    entering = policies_of(answer.policies).entering(web)
+    assert [passes(entering, source, "TCP", 80) for source in (okapi, web)] == [True, False]
