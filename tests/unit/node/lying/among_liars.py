@@ -215,7 +215,7 @@ class AmongLiars(Whole):
         """Does all that an owner and the node's loops do with replicas, and has each node ask for the namespace's names."""
         spec = pod_spec(volumes=[{"name": "login", "secret": {"secretName": "login"}}])
         task = {"metadata": {"name": f"task-{next(self.numbers)}"}, "spec": spec}
-        await self.node.listeners.api._verbs.create(USER, target(BARE_POD), task, Options())
+        await self.node.listeners.api._backend(USER).verbs.create(USER, target(BARE_POD), task, Options())
         for _ in range(2):
             await self.tasks._tasks.sync()
             await asyncio.sleep(0.1)

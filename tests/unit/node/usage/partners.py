@@ -71,7 +71,8 @@ class PartnerNode:
         parts.upkeep.membership._publish = AsyncMock()
         await parts.upkeep.membership.sync()
         duties, by_type = Duties(parts), {type(capability): capability for capability in parts.capabilities}
-        self.usage, self.verbs, parts.circles.loops = by_type[UsageCapability], parts.listeners.api._verbs, duties.loops()
+        self.usage, parts.circles.loops = by_type[UsageCapability], duties.loops()
+        self.verbs = parts.listeners.api._backend(Caller(name="you")).verbs
         wake_on_changes(parts.state.projection, parts.state.store, parts.state.reports, parts.circles.wake, duties.table)
         parts.work.placement.subscribe_bindings(partial(parts.circles.wake, Duty.AGENT))
         await parts.work.hosting.agent.start()
