@@ -54,7 +54,7 @@ def missing_lines(shown: str, printed: str) -> list[str]:
     """Returns the shown lines that were not printed. Where a line wraps does not count."""
 
     def masked(text: str) -> str:
-        return " ".join("#" if re.search(r"\d|[a-f]{8}", word) else word for word in text.split())
+        return " ".join("#" if re.search(r"\d|[a-f]{8}|x-[a-z]{26}", word) else word for word in text.split())
 
     def is_printed(line: str) -> bool:
         pattern = ".*".join(re.escape(part.strip()) for part in masked(line).split("…"))
