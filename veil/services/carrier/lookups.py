@@ -125,7 +125,10 @@ class Goal(NamedTuple):
 
 
 def _is_named(to: ServiceBackend, namespace: str, reach: SiteLimit) -> bool:
-    """The owner's home node says what a service leads to. So the id counts, by which the connection is made."""
+    """The owner's home node says what a service leads to. So the id counts, by which the connection is made.
+
+    A host cannot check which name an alias stands for: there the id only keeps the connection inside the namespace.
+    """
     return to.called in reach.workloads and to.object_id == object_id(namespace, to.name if is_alias(to.name) else to.called)
 
 
