@@ -157,6 +157,12 @@ vpath %.txt tests/programs tests/virtual_node
 	@$(BIN)/$(PIP_INSTALL) --no-deps --no-compile --upgrade --target $@ -r $< || { rm -rf $@; exit 1; }
 	@touch $@
 
+# The programs of the three uses. They are compiled, as in an image that pip has made: containers start them often.
+.setup/uses/%: tests/uses/%.txt | .setup/venv
+	@echo "==> $* in $@"
+	@$(BIN)/$(PIP_INSTALL) --no-deps --upgrade --target $@ -r $< || { rm -rf $@; exit 1; }
+	@touch $@
+
 .setup/programs/snakemake/wheels: .setup/programs/snakemake
 	@$(BIN)/pip download --quiet --disable-pip-version-check --no-deps --dest $@ $$(grep plugin-s3 tests/programs/snakemake.txt)
 	@touch $@

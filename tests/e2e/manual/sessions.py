@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from tests.e2e.cluster.dev_cluster import PATIENCE_S, ROOT, Cluster
-from tests.e2e.cluster.names import HOME, NAMESPACE, NODES
+from tests.e2e.cluster.names import NAMESPACE, NODES
 from tests.organisations.reader import Reader, Typed
 from tests.waiting import eventually
 
@@ -68,7 +68,8 @@ class Session:
 
     def __init__(self, cluster: Cluster, folder: Path, *, any_node: bool = False) -> None:
         self._any_node = any_node
-        self._readers = {node: _reader(cluster, node, folder / node) for node in NODES}
+        self._home = next(iter(cluster.members))
+        self._readers = {node: _reader(cluster, node, folder / node, is_own=node == self._home) for node in cluster.members}
 
     def follow(self, text: str, replacements: Mapping[str, str] | None = None) -> None:
         """Types a page's text. ``replacements`` has the test's values for the page's paths and addresses."""
@@ -86,7 +87,7 @@ class Session:
             path.write_text(file.text)
 
     def run(self, text: str, prompt: str = "") -> Typed:
-        return asyncio.run(self._readers[prompt or HOME].types(f"exec 2>&1\n{text}", timeout_s=2 * PATIENCE_S))
+        return asyncio.run(self._readers[prompt or self._home].types(f"exec 2>&1\n{text}", timeout_s=2 * PATIENCE_S))
 
     def _check(self, command: Command) -> None:
         def is_as_shown() -> bool:
@@ -104,9 +105,9 @@ class Session:
         return re.sub(rf"\b({'|'.join([*NODES, NAMESPACE, 'default'])})\b", "node-1", text) if self._any_node else text
 
 
-def _reader(cluster: Cluster, node: str, home: Path) -> Reader:
+def _reader(cluster: Cluster, node: str, home: Path, *, is_own: bool) -> Reader:
     directory = Path(cluster.members[node]["directory"])
-    kubeconfig = (cluster.directory if node == HOME else directory) / "kubeconfig"
+    kubeconfig = (cluster.directory if is_own else directory) / "kubeconfig"
     (home / ".veil").mkdir(parents=True)
     (home / ".veil" / "dev").symlink_to(cluster.directory)
     (home / ".veil" / "config").symlink_to(kubeconfig)

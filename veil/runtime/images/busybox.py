@@ -63,14 +63,14 @@ def busybox_layer(programs: Mapping[str, bytes] | None = None) -> PackedLayer:
     return PackedLayer(sha256(layer), gzip.compress(layer, compresslevel=6, mtime=0))
 
 
-def write_image(path: Path, layer: PackedLayer, config: Mapping[str, object] | None = None) -> None:
+def write_image(path: Path, layer: PackedLayer, config: Mapping[str, object] | None = None, *, name: str = "") -> None:
     """Writes an image of this one layer as an OCI layout tar. ``config``: what it begins with, and how, besides busybox' own."""
     platform = {"architecture": architecture(), "os": "linux"}
     whole = {**platform, "config": {**_CONFIG, **(config or {})}, "rootfs": {"type": "layers", "diff_ids": [layer.diff_id]}}
     with replacing(path, mode=ORDINARY_MODE) as file, LayoutWriter(file) as out:
         described = out.add_json(CONFIG_TYPE, whole)
         packed = out.add(f"{LAYER_TYPE}+gzip", io.BytesIO(layer.gzipped))
-        out.finish(described, [packed], platform=platform)
+        out.finish(described, [packed], platform=platform, name=name)
 
 
 async def load_busybox(runtime: Runtime, archive: Path) -> list[str]:
