@@ -7,7 +7,7 @@ from veil.errors import Conflict
 from veil.manifest.backups import backup_rules
 from veil.manifest.steering import restoring_of
 from veil.objects.canonical import Admitted
-from veil.store.backup_records import RECORD, as_record, rules_name, rules_to_record
+from veil.store.backups.records import RECORD, as_record, rules_name, rules_to_record
 from veil.store.objects import ObjectStore
 from veil.types import Obj
 

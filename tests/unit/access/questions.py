@@ -30,7 +30,6 @@ from veil.wire.peers.logs import LogNext, LogOpen
 from veil.wire.peers.meetings import ServiceMeetingAsked, ServiceWanted
 from veil.wire.peers.posts import PostQuestion
 from veil.wire.peers.roles import RolesQuestion
-from veil.wire.peers.round_notes import RoundsQuestion
 from veil.wire.peers.services import NamesDeposit, ServicesQuestion, StandbyQuestion
 from veil.wire.peers.sources import SourcesQuestion
 from veil.wire.peers.status import StatusBatch, StatusRecord
@@ -45,6 +44,7 @@ from veil.wire.placement.holdings import HoldingsQuestion, ShardEnd
 from veil.wire.placement.moves import TurnsQuestion
 from veil.wire.placement.pads import PadsQuestion
 from veil.wire.placement.renewals import Renewals
+from veil.wire.placement.round_notes import RoundsQuestion
 from veil.wire.sealed import pad_to_class
 from veil.wire.signed import Signed, sign
 

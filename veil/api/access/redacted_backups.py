@@ -5,7 +5,7 @@ These quote restic and hooks, and so the server, bucket and user of a Secret tha
 
 from typing import Any
 
-from veil.store.backup_conditions import COPY_FAILED
+from veil.store.backups.conditions import COPY_FAILED
 from veil.types import Obj
 
 WITHHELD = "the details are not shown to guests of this node, or without the right to read Secrets"

@@ -5,8 +5,8 @@ from collections.abc import Iterator
 from prometheus_client.core import GaugeMetricFamily, Metric
 
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
-from veil.store.backup_conditions import backup_condition, has_stopped
-from veil.store.backup_records import backed_claims, state_of
+from veil.store.backups.conditions import backup_condition, has_stopped
+from veil.store.backups.records import backed_claims, state_of
 from veil.store.objects import ObjectStore
 
 

@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 from veil.backups.snapshots import before_losses
 from veil.errors import InvalidInput, NotFound, RestoreNeedsConfirmation
 from veil.manifest.claims import as_own, claims_of
-from veil.store.backup_records import BackedClaim, BackupState
+from veil.store.backups.records import BackedClaim, BackupState
 from veil.types import Obj, rfc3339
 from veil.wire.peers.backups import ListedCopy
 

@@ -16,7 +16,7 @@ from veil.manifest.kubernetes.volume_claims import size_of
 from veil.mesh.places import member_at, node_at
 from veil.mesh.ports import Mesh
 from veil.placement.holder import DataHolder
-from veil.store.backup_records import BackedClaim
+from veil.store.backups.records import BackedClaim
 from veil.store.objects import ObjectStore
 from veil.types import Obj, PeerId, Random, public_name
 from veil.wire import compatibility

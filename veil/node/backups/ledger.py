@@ -8,7 +8,7 @@ from veil.manifest.claims import address_of, place_of_claim
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.steering import PLACES, RESTORING, restoring_of
 from veil.objects.canonical import Admitted
-from veil.store.backup_records import RECORD, BackedClaim, BackupState, RestoreOrder, as_record, state_name, state_of
+from veil.store.backups.records import RECORD, BackedClaim, BackupState, RestoreOrder, as_record, state_name, state_of
 from veil.store.objects import ObjectStore
 from veil.types import Obj, metadata_of
 

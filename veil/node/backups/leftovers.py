@@ -7,7 +7,7 @@ from veil.manifest.claims import address_of
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.steering import RESTORING, restoring_of
 from veil.objects.canonical import Admitted
-from veil.store.backup_records import RECORD, backed_claims, is_record, rules_in, state_in, state_of, template_records
+from veil.store.backups.records import RECORD, backed_claims, is_record, rules_in, state_in, state_of, template_records
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj
 from veil.wire.aliases import is_alias

@@ -7,7 +7,7 @@ from veil.manifest.claims import is_terminating
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.node.records.batch import reconcile_each
 from veil.objects.canonical import Admitted
-from veil.store.backup_records import as_record, rules_name, rules_to_renew
+from veil.store.backups.records import as_record, rules_name, rules_to_renew
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj
 

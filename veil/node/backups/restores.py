@@ -25,7 +25,7 @@ from veil.node.backups.errands import Errands
 from veil.node.backups.ledger import BackupLedger, error_text
 from veil.objects.claims.of_replicas import lacking_claims
 from veil.objects.claims.uses import instances_using, running_place
-from veil.store.backup_records import BackedClaim, BackupState, RestoreOrder, backed_claim, backed_claims, state_of
+from veil.store.backups.records import BackedClaim, BackupState, RestoreOrder, backed_claim, backed_claims, state_of
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Random
 from veil.wire.codec import sha256

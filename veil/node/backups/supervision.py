@@ -17,7 +17,7 @@ from veil.node.backups.errands import Errands
 from veil.node.backups.ledger import BackupLedger, error_text
 from veil.node.backups.restores import Restores
 from veil.objects.claims.views import held_condition
-from veil.store.backup_records import BackedClaim, BackupState, backed_claim, backed_claims, backup_status, state_of
+from veil.store.backups.records import BackedClaim, BackupState, backed_claim, backed_claims, backup_status, state_of
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj, rfc3339
 from veil.wire import compatibility

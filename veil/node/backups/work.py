@@ -17,7 +17,7 @@ from veil.errors import Forbidden, InvalidInput, LimitExceeded
 from veil.node.backups.directories import note_restore, place_aside, was_replaced
 from veil.node.backups.local_claims import STOP_WAIT_S, LocalClaims
 from veil.settings.groups import BackupSettings
-from veil.store.backup_records import BackedClaim
+from veil.store.backups.records import BackedClaim
 from veil.types import Clock, Obj, ObjectId, PeerId
 from veil.wire.claims import ClaimAddress
 from veil.wire.objects import object_id

@@ -11,7 +11,7 @@ from veil.node.view import NodeView
 from veil.placement.coordinator.notes import RoundSummary
 from veil.types import Obj, ObjectId, PeerId, namespace_of, rfc3339
 from veil.wire.codec import decode, encode
-from veil.wire.peers.round_notes import NOTES_MAX, RoundNote, RoundsAnswer, RoundsQuestion
+from veil.wire.placement.round_notes import NOTES_MAX, RoundNote, RoundsAnswer, RoundsQuestion
 
 log = logging.getLogger(__name__)
 

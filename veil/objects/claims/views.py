@@ -8,8 +8,8 @@ from veil.manifest.claims import is_terminating, place_of_claim, starts_empty, t
 from veil.manifest.kubernetes.volume_claims import KIND, named_claims, size_of
 from veil.manifest.steering import places_of, restoring_of
 from veil.objects.split import ObjectParts
-from veil.store.backup_conditions import backup_condition
-from veil.store.backup_records import backed_claim, backup_status, state_of
+from veil.store.backups.conditions import backup_condition
+from veil.store.backups.records import backed_claim, backup_status, state_of
 from veil.store.deleted_claims import HELD_S, DeletedClaim, held_claim
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection

@@ -28,7 +28,7 @@ from veil.objects.claims.undeleting import Undeleting
 from veil.objects.claims.uses import instances_using, places_for, running_place, workloads_using
 from veil.objects.contents import Contents
 from veil.objects.writer import ChainWriter
-from veil.store.backup_records import RECORD, is_record
+from veil.store.backups.records import RECORD, is_record
 from veil.store.deleted_claims import HELD_S, deleted_claim, deleted_claims
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection

@@ -16,7 +16,7 @@ from veil.manifest.steering import origin_text
 from veil.node.backups.choice import FIRST_COPY_AFTER_S
 from veil.node.backups.leftovers import LEFT_S
 from veil.objects.claims.views import blocking_claim
-from veil.store.backup_records import RECORD, rules_name, state_name
+from veil.store.backups.records import RECORD, rules_name, state_name
 from veil.types import Obj
 from veil.wire.objects import Envelope, encode_envelope, object_id
 from veil.wire.steering import Steering, place_of

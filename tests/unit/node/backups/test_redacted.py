@@ -11,7 +11,7 @@ from veil.client.api import ApiClient
 from veil.client.blocking import unix_config
 from veil.client.kinds import CLAIMS
 from veil.manifest.kubernetes.volume_claims import KIND
-from veil.store.backup_records import RECORD, BackupState, RestoreOrder, as_record, backed_claim, state_name
+from veil.store.backups.records import RECORD, BackupState, RestoreOrder, as_record, backed_claim, state_name
 from veil.types import Address
 from veil.wire.peers.backups import ListedCopy
 

@@ -14,7 +14,7 @@ from veil.manifest.kubernetes.volume_claims import KIND
 from veil.node.backups.choice import FIRST_COPY_AFTER_S, choose_copy, claims_sharing_node
 from veil.node.backups.restores import NODE_WAIT_S
 from veil.objects.claims.views import to_kubernetes
-from veil.store.backup_records import RECORD, as_record, state_in, state_name
+from veil.store.backups.records import RECORD, as_record, state_in, state_name
 from veil.wire.peers.backups import ListedCopy
 from veil.wire.steering import place_of
 

@@ -14,7 +14,7 @@ from veil.manifest.kubernetes.volume_claims import KIND
 from veil.node.backups.choice import FIRST_COPY_AFTER_S, RETRY_S
 from veil.node.backups.renewal import renew_rules
 from veil.objects.claims.views import to_kubernetes
-from veil.store.backup_records import RECORD
+from veil.store.backups.records import RECORD
 from veil.wire.steering import place_of
 
 pytestmark = pytest.mark.looptime

@@ -14,7 +14,7 @@ from veil.node.backups.choice import FIRST_COPY_AFTER_S, RETRY_S
 from veil.node.backups.leftovers import LEFT_S
 from veil.node.backups.supervision import COPIES_AT_ONCE
 from veil.objects.claims.views import to_kubernetes
-from veil.store.backup_records import backed_claims
+from veil.store.backups.records import backed_claims
 from veil.wire.codec import encode
 from veil.wire.released.sentences import CANNOT_RESTORE
 

@@ -9,7 +9,7 @@ from veil.node.peers.rounds import ROUNDS, MeshRounds
 from veil.placement.coordinator.notes import ROUNDS_NOTED_MAX, RoundHistory, RoundSummary
 from veil.types import Epoch, Generation, ObjectId, RoundId
 from veil.wire.codec import encode
-from veil.wire.peers.round_notes import NOTES_MAX, RoundsQuestion
+from veil.wire.placement.round_notes import NOTES_MAX, RoundsQuestion
 
 pytestmark = pytest.mark.looptime
 

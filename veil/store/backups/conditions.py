@@ -2,7 +2,7 @@
 
 from veil.manifest.backups import EVERY, backup_rules
 from veil.manifest.claims import as_own
-from veil.store.backup_records import RECORD, BackedClaim, backed_claim, rules_name, state_of
+from veil.store.backups.records import RECORD, BackedClaim, backed_claim, rules_name, state_of
 from veil.store.objects import ObjectStore
 from veil.types import Obj, rfc3339
 
