@@ -15,7 +15,7 @@ import trio
 from veil.errors import DigestMismatch, LimitExceeded, MeshUnavailable, NotFound, VeilError
 from veil.identity import peer_id_text
 from veil.mesh.blobs import BlobStore, Receiving
-from veil.mesh.meshd.pace import stall_guard
+from veil.mesh.meshd.pace import read_piece, stall_guard
 from veil.mesh.meshd.wire import Wire
 from veil.mesh.messages import PIECE_MAX_BYTES, BlobGet, BlobReply
 from veil.types import Digest, PeerId
@@ -184,8 +184,7 @@ class _Attempt:
             self._move()
         elif reply.size_bytes != self._size_bytes:
             raise MeshUnavailable(f"has {reply.size_bytes} bytes where another source has {self._size_bytes}")
-        with stall_guard():
-            piece = await wire.read_exactly(max(0, min(PIECE_MAX_BYTES, self._size_bytes - offset)))
+        piece = await read_piece(wire, max(0, min(PIECE_MAX_BYTES, self._size_bytes - offset)))
         if wire.peer not in self.gave:
             self.gave.append(wire.peer)
         return piece

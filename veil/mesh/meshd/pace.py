@@ -6,10 +6,14 @@ from contextlib import contextmanager
 import trio
 
 from veil.errors import DeadlineExceeded
+from veil.mesh.meshd.wire import Wire
 from veil.mesh.ports import RATE_MIN_BYTES_PER_S
 
 STALL_TIMEOUT_S = 10.0
 """A transfer in which nothing moves for so long is over."""
+
+PIECE_RATE_MIN_BYTES_PER_S = 16 * 1024
+"""Each piece of a fetch has to come this fast. TCP carries about 60 KB a second over 200 ms with a loss of 2 %."""
 
 
 @contextmanager
@@ -22,10 +26,21 @@ def stall_guard() -> Iterator[None]:
 
 
 @contextmanager
-def pace_guard(size_bytes: int) -> Iterator[None]:
+def pace_guard(size_bytes: int, bytes_per_s: int = RATE_MIN_BYTES_PER_S) -> Iterator[None]:
     """DeadlineExceeded if ``size_bytes`` take longer than they may."""
-    longest_s = STALL_TIMEOUT_S + size_bytes / RATE_MIN_BYTES_PER_S
+    longest_s = STALL_TIMEOUT_S + size_bytes / bytes_per_s
     with trio.move_on_after(longest_s) as scope:
         yield
     if scope.cancelled_caught:
         raise DeadlineExceeded(f"a blob of {size_bytes} bytes did not arrive within {longest_s:.0f} s")
+
+
+async def read_piece(wire: Wire, size_bytes: int) -> bytes:
+    """Returns the next bytes, also from a slow line. Raises DeadlineExceeded if they stall or dribble."""
+    parts = []
+    with pace_guard(size_bytes, PIECE_RATE_MIN_BYTES_PER_S):
+        while size_bytes:
+            with stall_guard():
+                parts.append(await wire.read_up_to(size_bytes))
+            size_bytes -= len(parts[-1])
+    return b"".join(parts)
