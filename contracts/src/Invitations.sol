@@ -34,7 +34,7 @@ abstract contract Invitations is Ballots, OpenInvitations {
     error NotSignedBy(address account);
     error AnotherRequest(address ticket);
 
-    /// @notice Invite an organisation or a witness under `name`, or a further node of the caller's organisation. An
+    /// @notice Invite an organisation, a small one or a witness under `name`, or a further node of the caller's organisation. An
     /// organisation's key or seat calls this. It is no approval.
     function invite(bytes32 name, JoinKind kind, address ticket, uint64 expiry) external {
         Invitation storage v = _with(ticket, InvitationStatus.None);

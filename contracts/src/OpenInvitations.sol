@@ -4,7 +4,8 @@ pragma solidity ^0.8.24;
 enum JoinKind {
     Organisation,
     Node,
-    Witness
+    Witness,
+    Small
 }
 
 enum InvitationStatus {

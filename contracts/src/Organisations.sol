@@ -14,6 +14,7 @@ abstract contract Organisations is Membership {
     error UnknownOrganisation(address organisation);
     error NotOrganisationKey(address organisation, address account);
     error NotSeat(address account);
+    error NoSeat(address organisation);
     error NotOwnNode(bytes32 peerID, address organisation);
     error WrongName(bytes32 label);
     error NameTaken(bytes32 label);
@@ -61,9 +62,10 @@ abstract contract Organisations is Membership {
     }
 
     /// @notice Give the seat to another member node of the organisation, which clears its validator. Its key or a holder of
-    /// DEFAULT_ADMIN_ROLE may call this.
+    /// DEFAULT_ADMIN_ROLE may call this. A small organisation has no seat to give.
     function setSeat(address organisation, bytes32 peerID) external whenNotPaused {
         Organisation storage o = _keyed(organisation, DEFAULT_ADMIN_ROLE);
+        if (o.seat == 0) revert NoSeat(organisation);
         _requireOwnNode(organisation, peerID);
         if (o.seat != peerID) _seat(organisation, peerID);
     }
@@ -107,7 +109,7 @@ abstract contract Organisations is Membership {
         uint256 count = 0;
         for (uint256 i = 0; i < ids.length; ++i) {
             Organisation storage o = organisationsStorage().records[ids[i]];
-            if (!o.witness) numbers[count++] = o.joined;
+            if (_votes(o)) numbers[count++] = o.joined;
         }
         assembly {
             mstore(numbers, count)
@@ -118,7 +120,7 @@ abstract contract Organisations is Membership {
     function voterOf(address account) external view returns (address organisation, uint64 number) {
         organisation = _organisation(account);
         Organisation storage o = organisationsStorage().records[organisation];
-        if (o.witness || (account != o.key && account != _seatAccount(organisation, o))) return (address(0), 0);
+        if (!_votes(o) || (account != o.key && account != _seatAccount(organisation, o))) return (address(0), 0);
         number = o.joined;
     }
 
@@ -193,7 +195,7 @@ abstract contract Organisations is Membership {
             _end(organisation);
             return;
         }
-        if (_isFounded() && voters().length == 1) revert LastOrganisation(organisation);
+        if (_isFounded() && _votes(o) && voters().length == 1) revert LastOrganisation(organisation);
         bytes32[] storage nodes = organisationsStorage().nodes[organisation];
         while (nodes.length != 0) _remove(nodes[nodes.length - 1]);
     }
@@ -223,6 +225,10 @@ abstract contract Organisations is Membership {
             (Invitation memory invitation,,) = invitations.getInvitation(tickets[i]);
             if (invitation.name == name && invitation.kind != JoinKind.Node) revert NameTaken(name);
         }
+    }
+
+    function _votes(Organisation storage o) private view returns (bool) {
+        return !o.witness && o.seat != 0;
     }
 
     function _seatAccount(address organisation, Organisation storage o) private view returns (address) {

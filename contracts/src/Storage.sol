@@ -210,7 +210,7 @@ struct PauseStorage {
 }
 
 /// @dev `joined`: its number in the order of joining, 0 for no record. `seat`: the node that may hold its key share and its
-/// validator; of a witness, its peer. `offeredKey`: the account that may become `key`.
+/// validator; of a witness, its peer; 0 for a small organisation, which has no vote either. `offeredKey`: the account that may become `key`.
 struct Organisation {
     bytes32 name;
     address key;

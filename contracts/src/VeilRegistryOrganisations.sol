@@ -28,6 +28,7 @@ contract VeilRegistryOrganisations is Organisations {
     function found(address council_, address timelock, Joiner calldata founder) external onlyRole(DEFAULT_ADMIN_ROLE) {
         if (_isFounded() || nodesStorage().members != 0) revert NotNew();
         if (timelock == address(0)) revert ZeroValue("timelock");
+        if (founder.kind == JoinKind.Small) revert NoSeat(founder.account);
         _appoint(msg.sender, council_);
         _admitOrganisation(founder);
         _revokeRole(DEFAULT_ADMIN_ROLE, msg.sender);
@@ -93,6 +94,7 @@ contract VeilRegistryOrganisations is Organisations {
 
     function _admitOrganisation(Joiner calldata joiner) private {
         _admitNode(joiner, joiner.account);
+        if (joiner.kind == JoinKind.Small) _seat(joiner.account, 0);
         _rename(joiner.account, joiner.name);
     }
 

@@ -176,6 +176,29 @@ contract CouncilTest is Founded {
         require(records.validators().length == 0, "two votes of three end it");
     }
 
+    function test_a_small_organisation_has_a_node_and_gets_no_vote_seat_or_validator() public {
+        admit(4, JoinKind.Small, 1);
+        (bytes32[] memory peers,) = records.chainMembers();
+        require(peers[3] == peer(4) && records.voters().length == 3, "a member without a vote");
+        VM.expectPartialRevert(Ballots.NoVote.selector);
+        vote(4, restrict);
+        refused(4, Organisations.NotSeat.selector);
+        records.setValidator("four");
+        refused(4, Organisations.NoSeat.selector);
+        records.setSeat(VM.addr(4), peer(4));
+        expel(4);
+        require(records.nodesOf(VM.addr(4)).length == 0, "two votes of three end it");
+    }
+
+    function test_a_small_organisation_can_leave_the_last_one_with_a_vote() public {
+        admit(4, JoinKind.Small, 1);
+        for (uint256 machine = 2; machine <= 4; ++machine) {
+            by(machine);
+            records.leaveCluster(VM.addr(machine));
+        }
+        require(records.nodesOf(VM.addr(4)).length == 0, "it has left");
+    }
+
     function test_of_two_validators_that_withdraw_at_once_one_stays() public {
         _validate(1, "one");
         _validate(2, "two");

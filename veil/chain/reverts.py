@@ -139,6 +139,7 @@ _MEANINGS: dict[str, Meaning] = {
     "NotOrganisationKey": Meaning(Forbidden, "{1} is not the key of the organisation {0}", "name its key with --keystore"),
     "ValidatorsChanged": Meaning(Conflict, "the validators have changed meanwhile", "see `veil chain status`"),
     "NotSeat": Meaning(Forbidden, "{0} is not the account of a seat or a witness", _LIST),
+    "NoSeat": Meaning(Conflict, "{0} is a small organisation, which has no seat", "to get one, leave and join again"),
     "NotOwnNode": Meaning(Conflict, "node {0} is no member node of the organisation {1}", _LIST),
     "WrongName": Meaning(InvalidInput, "{0} cannot be the name of an organisation", "use a DNS label that begins with a letter"),
     "NameTaken": Meaning(AlreadyExists, "a member or an open invitation already has the name {0}", "choose another name"),
