@@ -105,7 +105,7 @@ class _Mesh(FakeMesh):
 
     published = ()
 
-    def allow(self, peers: dict[PeerId, Sequence[str]], organisations: object = None) -> None:
+    def allow(self, peers: dict[PeerId, Sequence[str]], organisations: object = None, small: object = ()) -> None:
         others = (peer for peer in peers if peer != self.peer_id)
         self._members = {
             peer: self._members.get(peer) or Member(peer=peer, state=PeerState.ALIVE, incarnation=1) for peer in others

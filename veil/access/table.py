@@ -93,6 +93,8 @@ REQUESTS: Mapping[str, Collection[Content]] = {
     "/veil/swim/1": (Content.PUBLIC,),
     "/veil/wanted/1": TAKEN,
     # about the cluster
+    "chain-calls/1": (Content.PUBLISHED,),
+    "chain-tip/1": (Content.PUBLISHED,),
     "epoch-consents/1": (Content.PUBLIC,),
     "kept/1": (Content.PUBLIC,),
     "key-renewal/1": (Content.PUBLIC,),

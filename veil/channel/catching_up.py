@@ -44,6 +44,9 @@ READS = 3
 FIRST_ASKED_MAX = 16
 """Members that a node with a new journal asks."""
 
+RESTING_SYNCS = 12
+"""While a standby channel is not in use, a small member compares only at one sync in so many."""
+
 RETURN_MAX_S = 30.0
 """How long a node tries to learn what a standby channel has certified. Then it works with what the chain says."""
 
@@ -67,6 +70,7 @@ class CatchingUp:
         self.has_ledgers = asyncio.Event()
         """Is set by :meth:`after_absence`, and cleared when this node may have missed updates."""
         self._has_given_up = False
+        self._syncs = 0
         self._checked = Batcher[None, None](self._check, most=LEDGER_ROWS_MAX, name="compare the ledgers")
         mesh.serve(HEADS, self._serve_heads)
         mesh.serve(LEDGER, self._serve_ledger)
@@ -77,11 +81,17 @@ class CatchingUp:
     # asking
 
     async def sync(self) -> None:
-        """Compare with one other member, whichever; a node with a new journal with all that it can."""
-        others = [peer for peer in self._members.alive() if peer != self._members.own]
+        """Compare with one other member, whichever; a node with a new journal with all that it can.
+
+        No member asks a small one, and a small one asks less often unless the chain stands.
+        """
+        small = {member.peer for member in self._mesh.members() if member.is_small}
+        others = [peer for peer in self._members.alive() if peer != self._members.own and peer not in small]
+        self._syncs += 1
+        may_rest = self._members.own in small and self._members.is_standby and not self._members.stands()
         if self._journal.is_new:
             await self._begin(random.sample(others, min(len(others), FIRST_ASKED_MAX)))
-        elif others:
+        elif others and not (may_rest and self._syncs % RESTING_SYNCS):
             await self._compare(random.choice(others))  # noqa: S311 - whoever it is
 
     async def after_absence(self) -> None:

@@ -74,7 +74,7 @@ class Members:
     @property
     def are_unknown(self) -> bool:
         """Whether there are others of which nobody can say yet whether they are alive."""
-        return any(one.state is PeerState.SUSPECT for one in self._mesh.members())
+        return any(one.state is PeerState.SUSPECT and not one.is_small for one in self._mesh.members())
 
     def settler(self, namespace: NamespaceId) -> PeerId | None:
         """Who writes to the chain what a channel leaves: the first that is alive and may, home nodes before others."""

@@ -7,7 +7,7 @@ from msgspec import structs
 
 from veil.durable import replace_file
 from veil.errors import ConfigInvalid
-from veil.founding.invitation import Charter, CheckpointLine, InvitationLine
+from veil.founding.invitation import AnyLine, Charter, SmallLine
 from veil.mesh.own_address import own_address
 from veil.settings.loading import ENV_FILE, read_env_file
 from veil.wire.codec import Message, decode, encode
@@ -24,11 +24,20 @@ class OperatorAnswers(Message, frozen=True, tag="veil/founding.1"):
     share_percent: int
     rpc: str
     """The endpoints of an outside chain; empty for the members' own."""
-    line: InvitationLine | CheckpointLine | None = None
+    line: AnyLine | None = None
     variables: tuple[tuple[str, str], ...] = ()
     """The settings that the command had in its environment. A new shell lacks them."""
     organisation: str = ""
     """The machine's organisation, once it is admitted and its files are complete."""
+
+    @property
+    def is_small(self) -> bool:
+        return isinstance(self.line, SmallLine)
+
+    @property
+    def runs_chain(self) -> bool:
+        """True if the machine keeps a copy of the members' chain."""
+        return not (self.rpc or self.is_small)
 
 
 def read_answers(directory: Path) -> OperatorAnswers | None:

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from veil.chain.client import RegistryChain
 from veil.chain.organisations.council import Council, Invitation, council_of
+from veil.chain.organisations.requests import JoinKind
 from veil.errors import ConfigInvalid, NotFound, Untrusted
 from veil.founding.answers import OperatorAnswers
 from veil.founding.words import parse_words, six_words
@@ -14,13 +15,18 @@ from veil.members_chain.checkpoint import Checkpoint, checkpoint_at
 from veil.members_chain.files import ChainFiles
 from veil.types import Address, Obj, rfc3339
 from veil.wire.compatibility import CHECKPOINTS
+from veil.wire.peers.light_client import SOURCES_MAX
 from veil.wire.policy import least_version_in
 
 GAINS = {
     "organisation": "a vote, can run other members' workloads, and may get a share of the keys",
     "node": "no vote of its own, and can run other members' workloads",
+    "small organisation": "no vote, validator or key share. It has a namespace, and can run other members' workloads",
     "witness": "no vote and no workloads. It validates the chain, and so reads it",
 }
+
+MAY_BE_SMALL = (JoinKind.SMALL, JoinKind.NODE)
+"""The chain does not say whether a further node is invited as a small member."""
 
 
 class OwnCluster(NamedTuple):
@@ -38,12 +44,19 @@ class OwnCluster(NamedTuple):
             return None
         return await checkpoint_at(self.directory, await self.council.invited_at(ticket))
 
+    async def seats(self) -> tuple[bytes, ...]:
+        """Returns the seats through which a small member reads the members' chain; none on an outside chain."""
+        rows = await self.council.organisations() if self.genesis else ()
+        return tuple(row.seat for row in rows if row.has_vote)[:SOURCES_MAX]
+
 
 async def cluster_at(directory: Path, answers: OperatorAnswers, chain: RegistryChain) -> OwnCluster:
     """Raises ConfigInvalid, ChainUnavailable."""
     if (council := await council_of(chain)) is None:
         raise ConfigInvalid("an administrator runs this registry", hint="admit nodes with `veil node approve`")
-    return OwnCluster(answers, chain, council, b"" if answers.rpc else ChainFiles(directory).read_genesis().digest, directory)
+    return OwnCluster(
+        answers, chain, council, ChainFiles(directory).read_genesis().digest if answers.runs_chain else b"", directory
+    )
 
 
 def invitation_fields(one: Invitation) -> Obj:
@@ -74,15 +87,22 @@ async def approve_heard(cluster: OwnCluster, asking: list[Invitation], words: st
     heard, name = parse_words(words), asking[0].name
     words_for = partial(six_words, cluster.answers.charter, cluster.genesis, cluster.chain.deploy_block)
     for invitation in asking:
-        checkpoint = await cluster.checkpoint(invitation.ticket)
-        if await asyncio.to_thread(words_for, invitation.digest, checkpoint) == heard:
+        checkpoint, right_words = None, []
+        if invitation.kind is not JoinKind.SMALL:
+            checkpoint = await cluster.checkpoint(invitation.ticket)
+            right_words.append(await asyncio.to_thread(words_for, invitation.digest, checkpoint))
+        if invitation.kind in MAY_BE_SMALL:
+            right_words.append(await asyncio.to_thread(words_for, invitation.digest, seats=await cluster.seats()))
+        if heard in right_words:
             return invitation_fields(await cluster.council.approve(invitation.ticket, invitation.digest))
         if checkpoint and await asyncio.to_thread(words_for, invitation.digest, None) == heard:
             raise Untrusted(
                 f"the line of {name} names no block of the chain, so nothing was approved",
                 hint=f"its inviter runs `veil invite {name} --revoke`, and invites again with Veil {CHECKPOINTS.version}",
             )
+    may_be_small = any(invitation.kind in MAY_BE_SMALL for invitation in asking)
+    causes = "stolen or forged, or names seats that have changed since" if may_be_small else "stolen or forged"
     raise Untrusted(
         f"these are not the words of the request of {name}, so nothing was approved",
-        hint=f"if you typed right, the invitation was stolen or forged: its inviter runs `veil invite {name} --revoke`",
+        hint=f"if you typed right, the invitation was {causes}: its inviter runs `veil invite {name} --revoke`",
     )

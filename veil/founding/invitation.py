@@ -21,6 +21,7 @@ from veil.mesh.own_address import own_address
 from veil.types import Address, Secret
 from veil.wire.codec import Message, decode_one_of, encode, sha256
 from veil.wire.names import LABEL
+from veil.wire.peers.light_client import SOURCES_MAX
 from veil.wire.scalars import Bytes32, UInt
 
 PREFIX = "veil1"
@@ -83,6 +84,19 @@ class CheckpointLine(InvitationLine, frozen=True, kw_only=True, tag="veil/invita
     checkpoint: Checkpoint
 
 
+class SmallLine(InvitationLine, frozen=True, kw_only=True, tag="veil/invitation.3"):
+    """Invites a small member, and names the seats through which it first reads the members' chain. An outside chain has none."""
+
+    seats: Annotated[tuple[Bytes32, ...], Meta(max_length=SOURCES_MAX)]
+
+
+AnyLine = InvitationLine | CheckpointLine | SmallLine
+
+
+def seats_in(line: InvitationLine) -> tuple[bytes, ...]:
+    return line.seats if isinstance(line, SmallLine) else ()
+
+
 def checkpoint_in(line: InvitationLine | None) -> Checkpoint | None:
     return line.checkpoint if isinstance(line, CheckpointLine) else None
 
@@ -97,7 +111,7 @@ def parse_line(text: str) -> InvitationLine:
         hint = f"copy it from {PREFIX} to its end, and put it in quotes if it has several lines"
         raise InvalidInput("the invitation is incomplete or changed", hint=hint)
     try:
-        return decode_one_of(body, InvitationLine, CheckpointLine)
+        return decode_one_of(body, InvitationLine, CheckpointLine, SmallLine)
     except WireInvalid as error:
         raise InvalidInput("this release cannot read the invitation", hint="install the inviter's release of Veil") from error
 

@@ -9,16 +9,18 @@ import socket
 from collections.abc import Awaitable, Callable
 from http import HTTPStatus
 from pathlib import Path
+from typing import Annotated
 
 import aiohttp
 from aiohttp import web
+from msgspec import Meta, structs
 from yarl import URL
 
 from veil.chain.organisations.council import Council
 from veil.chain.organisations.requests import REQUEST_MAX_BYTES, JoinRequest
 from veil.chain.records import InvitationStatus
 from veil.errors import Conflict, NodeUnavailable, NotFound, Refused, Unavailable, Untrusted, VeilError
-from veil.founding.invitation import InvitationLine, Name, kept_lines
+from veil.founding.invitation import InvitationLine, Name, SmallLine, kept_lines
 from veil.identity import Identity
 from veil.inbound.web_port import WebPort
 from veil.members_chain.files import ChainFiles
@@ -26,7 +28,8 @@ from veil.mesh.loopback import EVERYWHERE, listen_host
 from veil.output.printable import printable
 from veil.services.encryption import server_context
 from veil.types import Address, Clock
-from veil.wire.codec import Message, decode, encode
+from veil.wire.codec import Message, decode_one_of, encode
+from veil.wire.peers.light_client import SOURCES_MAX, ChainSource
 from veil.wire.scalars import Bytes32, UInt
 
 PORT = 4004
@@ -48,12 +51,25 @@ class JoinProgress(Message, frozen=True, tag="veil/join-progress.1"):
     genesis: bytes
 
 
+class SmallJoinProgress(JoinProgress, frozen=True, tag="veil/join-progress.2"):
+    """Adds the seats' addresses for a small member. Its line names the seats, so a false address only leads nowhere."""
+
+    seats: Annotated[tuple[ChainSource, ...], Meta(max_length=SOURCES_MAX)] = ()
+
+
 class Reception:
     """Takes the requests for the lines in a node's ``directory``."""
 
     def __init__(
-        self, directory: Path, identity: Identity, council: Callable[[], Awaitable[Council | None]], clock: Clock
+        self,
+        directory: Path,
+        identity: Identity,
+        council: Callable[[], Awaitable[Council | None]],
+        clock: Clock,
+        seats: Callable[[], tuple[ChainSource, ...]] = tuple,
     ) -> None:
+        self._seats = seats
+        self._small_tickets: set[Address] = set()
         self._directory = directory
         self._identity = identity
         self._council = council
@@ -66,6 +82,7 @@ class Reception:
         """Opens or closes the port. It is level-triggered. Raises OSError."""
         lines = list(kept_lines(self._directory, self._clock.now_s()))
         tickets = [line.ticket.address for line in lines]
+        self._small_tickets = {line.ticket.address for line in lines if isinstance(line, SmallLine)}
         self._relaying = {ticket: self._relaying.get(ticket) or asyncio.Lock() for ticket in tickets}
         if not tickets:
             await self.close()
@@ -113,9 +130,9 @@ class Reception:
             raise Refused(f"the invitation is {found.status.lower()}")
         if found.request != request:
             raise Conflict("another machine has used this invitation, so a thief may have read it")
-        names = {row.id: row.name for row in await council.organisations() if not row.witness}
+        names = {row.id: row.name for row in await council.organisations() if row.has_vote}
         is_admitted, genesis = found.status is InvitationStatus.ADMITTED, ChainFiles(self._directory).genesis
-        return JoinProgress(
+        progress = JoinProgress(
             is_admitted=is_admitted,
             approvals=len(found.approvals),
             needed=found.needed,
@@ -123,6 +140,11 @@ class Reception:
             inviter=names.get(found.inviter, found.name),
             peer=self._identity.peer_id,
             genesis=genesis.read_bytes() if is_admitted and genesis.exists() else b"",
+        )
+        return (
+            SmallJoinProgress(**structs.asdict(progress), seats=self._seats())
+            if request.ticket in self._small_tickets
+            else progress
         )
 
 
@@ -142,7 +164,7 @@ async def ask_inviter(line: InvitationLine, request: JoinRequest) -> JoinProgres
     except (aiohttp.ClientError, OSError) as error:
         raise NodeUnavailable(f"{line.host} does not answer at port {PORT}: its node has to run, with that port open") from error
     if answer.status == HTTPStatus.OK:
-        return decode(body, JoinProgress)
+        return decode_one_of(body, JoinProgress, SmallJoinProgress)
     said = printable(body.decode(errors="replace"))
     if answer.status == HTTPStatus.FORBIDDEN:
         raise Refused(f"the inviter refuses: {said}", hint=ASK_AGAIN)

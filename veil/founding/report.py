@@ -15,7 +15,7 @@ from veil.wire.policy import names_channel
 
 def empty_report(cluster: str, founders: int) -> Obj:
     """``founders`` is how many organisations make the first keys; 0 where an administrator runs the registry."""
-    parts: Obj = {"organisations": [], "witnesses": [], "chain": None, "keys": None, "spareMachines": None}
+    parts: Obj = {"organisations": [], "witnesses": [], "smallMembers": [], "chain": None, "keys": None, "spareMachines": None}
     return {"cluster": cluster, "founders": founders, **parts, "channel": False, "survives": [], "next": []}
 
 
@@ -42,10 +42,11 @@ def add_members(report: Obj, projection: Projection) -> None:
     nodes = projection.members().values()
     report["channel"] = names_channel(projection.policy())
     report["witnesses"] = [row.shown for row in projection.organisations() if row.witness]
+    report["smallMembers"] = sorted(node.name for node in nodes if node.is_small)
     report["organisations"] = [
         {"name": row.shown, "id": row.id, "nodes": sorted(node.name for node in nodes if node.organisation == row.id)}
         for row in projection.organisations()
-        if not row.witness
+        if row.has_vote
     ]
 
 

@@ -6,6 +6,7 @@ invitation, so a party in between cannot search both sides for a collision. It h
 
 import hashlib
 import re
+from collections.abc import Sequence
 from importlib.metadata import distribution
 from pathlib import Path
 
@@ -19,9 +20,19 @@ _LIST = "eth_account/hdaccount/wordlist/english.txt"
 """The 2,048 words of BIP 39."""
 
 
-def six_words(charter: Charter, genesis: bytes, block: int, request: bytes, checkpoint: Checkpoint | None = None) -> list[str]:
-    """``genesis`` and ``request`` are digests. The latter covers the chain's id, the registry, and the joiner's name and keys."""
-    covered = request + genesis + block.to_bytes(8)
+def six_words(
+    charter: Charter,
+    genesis: bytes,
+    block: int,
+    request: bytes,
+    checkpoint: Checkpoint | None = None,
+    seats: Sequence[bytes] = (),
+) -> list[str]:
+    """``genesis`` and ``request`` are digests. The latter covers the chain's id, the registry, and the joiner's name and keys.
+
+    A small member has ``seats`` in place of a ``checkpoint``.
+    """
+    covered = request + genesis + block.to_bytes(8) + b"".join(seats)
     if checkpoint:
         covered += checkpoint.height.to_bytes(8) + checkpoint.block_hash
     number = int.from_bytes(hashlib.scrypt(covered, salt=encode(charter), n=2**14, r=8, p=1, dklen=16))

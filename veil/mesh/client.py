@@ -8,7 +8,7 @@ import asyncio
 import contextlib
 import itertools
 import logging
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Collection, Mapping, Sequence
 from dataclasses import asdict
 from pathlib import Path
 
@@ -39,7 +39,17 @@ from veil.mesh.control import (
 from veil.mesh.feed import Feed
 from veil.mesh.listening import Addressing, ListenPorts
 from veil.mesh.messages import DEADLINE_MAX_S, PROTOCOL_NAME_MAX
-from veil.mesh.ports import BLOB_MAX_BYTES, METADATA_MAX_BYTES, REQUEST_MAX_BYTES, Handler, Member, PeerState, Reach, Trial
+from veil.mesh.ports import (
+    BLOB_MAX_BYTES,
+    METADATA_MAX_BYTES,
+    REQUEST_MAX_BYTES,
+    Handler,
+    Member,
+    PeerState,
+    Reach,
+    Trial,
+    with_small_marked,
+)
 from veil.mesh.sealing import open_reply, open_request, seal_reply, seal_request
 from veil.monitoring import metrics
 from veil.settings.groups import MeshLimits
@@ -103,6 +113,7 @@ class LibP2PMesh:
         self._handlers: dict[str, Handler] = {}
         self._addresses: dict[PeerId, tuple[str, ...]] = {}
         self._organisations: tuple[tuple[PeerId, str], ...] = ()
+        self._small = frozenset[PeerId]()
         self._metadata = b""
         self._members: dict[PeerId, Member] = {}
         self._own = Member(peer=self.peer_id, state=PeerState.ALIVE, incarnation=0)
@@ -145,11 +156,17 @@ class LibP2PMesh:
         if self._opened is not None:
             self._opened.close()
 
-    def allow(self, peers: dict[PeerId, Sequence[str]], organisations: Mapping[PeerId, str] | None = None) -> None:
+    def allow(
+        self,
+        peers: dict[PeerId, Sequence[str]],
+        organisations: Mapping[PeerId, str] | None = None,
+        small: Collection[PeerId] = (),
+    ) -> None:
         if any(len(peer) != PEER_ID_BYTES for peer in peers):
             raise LimitExceeded(f"a peer ID has PEER_ID_BYTES={PEER_ID_BYTES}")
         self._addresses = {peer: tuple(addresses) for peer, addresses in peers.items() if peer != self.peer_id}
         self._organisations = tuple((organisations or {}).items())
+        self._small = frozenset(small)
         self._members = {peer: member for peer, member in self._members.items() if peer in self._addresses}
         for peer in self._addresses.keys() - self._members.keys():
             self._members[peer] = Member(peer=peer, state=PeerState.SUSPECT, incarnation=0)
@@ -224,7 +241,7 @@ class LibP2PMesh:
         return tuple(found.decode().split())
 
     def members(self) -> list[Member]:
-        return [self._own, *self._members.values()]
+        return with_small_marked([self._own, *self._members.values()], self._small)
 
     def reach(self) -> Reach:
         return self._reach
@@ -373,7 +390,7 @@ class LibP2PMesh:
 
     def _send_allowed(self) -> None:
         peers = tuple(AllowedPeer(peer=peer, addresses=addresses) for peer, addresses in self._addresses.items())
-        self._child.send(Allow(peers=peers, organisations=self._organisations))
+        self._child.send(Allow(peers=peers, organisations=self._organisations, small=tuple(self._small)))
 
 
 def _check_size(what: str, content: bytes, limit_bytes: int) -> None:

@@ -55,6 +55,8 @@ class Allow(Message, frozen=True, tag="allow"):
     peers: tuple[AllowedPeer, ...]
     organisations: tuple[tuple[Bytes32, str], ...] = ()
     """Of these peers, and of this node."""
+    small: tuple[Bytes32, ...] = ()
+    """The small members among them."""
 
 
 class Announce(Message, frozen=True, tag="announce"):

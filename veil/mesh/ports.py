@@ -1,7 +1,7 @@
 """Defines the mesh's interface: requests to peers, their liveness, contents by digest. Knows nothing of FHE or workloads."""
 
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import NamedTuple, Protocol
 
@@ -33,6 +33,12 @@ class Member:
     incarnation: int
     metadata: bytes = b""
     """What the peer says of itself in its signed alive message (at most 256 bytes)."""
+    is_small: bool = False
+    """True for a small member: it may be away for long, and its line may be slow."""
+
+
+def with_small_marked(members: list[Member], small: Collection[PeerId]) -> list[Member]:
+    return [replace(member, is_small=True) if member.peer in small else member for member in members] if small else members
 
 
 class Trial(NamedTuple):
@@ -64,10 +70,16 @@ class Mesh(Protocol):
         """Leave gracefully."""
         ...
 
-    def allow(self, peers: dict[PeerId, Sequence[str]], organisations: Mapping[PeerId, str] | None = None) -> None:
+    def allow(
+        self,
+        peers: dict[PeerId, Sequence[str]],
+        organisations: Mapping[PeerId, str] | None = None,
+        small: Collection[PeerId] = (),
+    ) -> None:
         """The registry's Active and Cordoned peers and their multiaddrs: exactly these may connect. Others are cut off.
 
         Accusers count by ``organisations``, which has this node too. Peers without one count as one organisation.
+        ``small`` names the small members, whose accusations do not count.
         """
         ...
 

@@ -15,6 +15,7 @@ from veil.node.instances.replicas import Coordinates
 from veil.processes import subprocesses
 from veil.processes.child import OUTSIDE, environment
 from veil.store.names import object_of
+from veil.store.objects import ObjectStore
 from veil.types import Address, Obj
 
 log = logging.getLogger(__name__)
@@ -23,6 +24,9 @@ RESTART_FIRST_S = 0.5
 RESTART_MAX_S = 30.0
 STABLE_S = 30.0
 STOP_GRACE_S = 5.0
+NEEDED_LOOK_S = 2.0
+
+CONTROLLED_KINDS = ("Workload", "GitSource", "CronJob")
 
 
 def visible_to_controllers(obj: Obj, coordinates: Coordinates, acts: Callable[[Obj], bool] = lambda source: True) -> bool:
@@ -30,6 +34,11 @@ def visible_to_controllers(obj: Obj, coordinates: Coordinates, acts: Callable[[O
     if obj["kind"] in ("GitSource", "CronJob"):
         return acts(obj)
     return obj["kind"] not in ("Workload", "Instance") or (not is_task(obj) and coordinates(object_of(obj)))
+
+
+def has_work_for_controllers(store: ObjectStore, coordinates: Coordinates, acts: Callable[[Obj], bool]) -> bool:
+    """True if the controllers would see an object that one of them looks after."""
+    return any(visible_to_controllers(obj, coordinates, acts) for kind in CONTROLLED_KINDS for obj in store.list(kind))
 
 
 def launcher_path() -> Path:
@@ -53,8 +62,14 @@ class ControllersChild:
         operator: Address,
         git_paths: Sequence[Path] = (),
         git_hosts: Sequence[str] = (),
+        is_needed: Callable[[], bool] | None = None,
     ) -> None:
-        """``everybody`` is the socket that shows all objects, and not only those that this node is in charge of."""
+        """``everybody`` is the socket that shows all objects, and not only those that this node is in charge of.
+
+        With ``is_needed``, the child starts only once that returns True. A small member so saves its memory.
+        """
+        self._is_needed = is_needed
+        self.is_unneeded = is_needed is not None
         own = {
             "VEIL_CONTROLLERS_OPERATOR": operator,
             "VEIL_GIT_PATHS": ",".join(map(str, git_paths)),
@@ -73,6 +88,9 @@ class ControllersChild:
 
     async def run(self) -> None:
         """Restarts the child after pauses that grow, and are short again once it has run for STABLE_S."""
+        while self._is_needed is not None and not self._is_needed():  # noqa: ASYNC110 - it depends on terms and on other nodes too
+            await asyncio.sleep(NEEDED_LOOK_S)
+        self.is_unneeded = False
         backoff, loop = Backoff(RESTART_FIRST_S, RESTART_MAX_S), asyncio.get_running_loop()
         while True:
             began_s = loop.time()

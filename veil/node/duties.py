@@ -72,6 +72,7 @@ class Duties:
         """
         parts, once_caught_up = self._parts, partial(Periodic, needs_chain=True)
         protocols, upkeep, hosting = parts.protocols, parts.upkeep, parts.work.hosting
+        quiet_renewals = parts.work.placement.local.settings.quiet_renewals
         table = [
             Periodic(Duty.OBJECTS, parts.state.reader.sync, POLL_S),
             Periodic("name keys", parts.state.name_keys.sync, POLL_S, woken_by_registry=True),
@@ -113,7 +114,7 @@ class Duties:
             once_caught_up(Duty.EVERYWHERE, upkeep.replica_counts.sync, RESYNC_S),
             once_caught_up(Duty.DATA, self._sync_claims, RESYNC_S),
             *hosting.loops(),
-            once_caught_up(Duty.SERVICES, self._sync_services, DIRECTORY_S, rest_s=SERVICES_REST_S),
+            once_caught_up(Duty.SERVICES, self._sync_services, DIRECTORY_S * quiet_renewals, rest_s=SERVICES_REST_S),
             *(loop for capability in parts.capabilities for loop in capability.loops()),
         ]
         if hosting.services is not None:

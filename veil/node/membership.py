@@ -19,7 +19,7 @@ from veil.node.conditions.reachability import judge_reachability
 from veil.node.epochs.share_ownership import ShareClaims
 from veil.store.journal import Journal
 from veil.store.projection import Projection
-from veil.store.rows import MEMBER_STATUSES, NodeRow
+from veil.store.rows import MEMBER_STATUSES
 from veil.types import Address, ClusterId, PeerId
 from veil.wire import compatibility
 from veil.wire.codec import Message, decode, encode
@@ -67,6 +67,8 @@ class MeshAddresses:
     addresses: Callable[[], Sequence[str]]
     bootstrap: Mapping[PeerId, tuple[str, ...]] = field(default_factory=dict)
     """Registered peers are found here, besides where they say themselves. An entry lets no peer in."""
+    seats: Callable[[], Mapping[PeerId, Sequence[str]]] = dict
+    """Returns the seats through which a small member reads the registry. They are let in before it has."""
     local: bool = False
     """True if the whole cluster is on this machine."""
 
@@ -104,11 +106,12 @@ class Membership:
         self._taints = introduction.taints
         self._claims = claims
         self._bootstrap = where.bootstrap
+        self._seats = where.seats
         self._local = where.local
         self._agreed = introduction.agreed
         self._abstains = introduction.abstains
         self._stands_aside = introduction.stands_aside
-        self._allowed: tuple[dict[PeerId, tuple[str, ...]], Mapping[PeerId, str]] | None = None
+        self._allowed: tuple[dict[PeerId, tuple[str, ...]], Mapping[PeerId, str], set[PeerId]] | None = None
         self._presence = b""
         self._up_to_date: tuple[NodeInfo | None, NodeInfo, bytes] | None = None
         """What the registry said, what it should say, and the policy, when the first two were last found to agree."""
@@ -117,11 +120,14 @@ class Membership:
     async def sync(self) -> None:
         """Opens the gate for exactly the registered members, and publishes a changed NodeInfo."""
         members = self._projection.members()
-        allowed = {peer: self._addresses_of(row) for peer, row in members.items()}
+        allowed = {peer: self._dialled_at(peer, row.info.addresses if row.info else ()) for peer, row in members.items()}
+        for seat, addresses in self._seats().items():
+            allowed[seat] = tuple(dict.fromkeys((*allowed.get(seat, ()), *self._dialled_at(seat, addresses))))
         organisations = {peer: row.organisation for peer, row in members.items()}
-        if (allowed, organisations) != self._allowed:
-            self._mesh.allow(dict(allowed), organisations)
-            self._allowed = allowed, organisations
+        small = {peer for peer, row in members.items() if row.is_small}
+        if (allowed, organisations, small) != self._allowed:
+            self._mesh.allow(dict(allowed), organisations, small)
+            self._allowed = allowed, organisations, small
         self.announce()
         await self._publish()
 
@@ -136,9 +142,9 @@ class Membership:
             self._mesh.set_metadata(presence)
             self._presence = presence
 
-    def _addresses_of(self, row: NodeRow) -> tuple[str, ...]:
-        published = [text for text in (row.info.addresses if row.info else ()) if self._local or leads_away(text)]
-        return tuple(dict.fromkeys((*published, *self._bootstrap.get(row.peer, ()))))
+    def _dialled_at(self, peer: PeerId, published: Sequence[str]) -> tuple[str, ...]:
+        usable = [text for text in published if self._local or leads_away(text)]
+        return tuple(dict.fromkeys((*usable, *self._bootstrap.get(peer, ()))))
 
     async def _publish(self) -> None:
         """Publishes a changed NodeInfo, once the registry's newest is known: what it says of journals must not be lost."""

@@ -165,6 +165,7 @@ async def _watch_standstills(parts: NodeParts) -> None:
         mesh=state.mesh,
         clock=base.clock,
         on_change=on_change,
+        light_client=state.light_client,
     )
     base.chain.heed(watch.standstill)
     state.follower.judge_live = watch.is_live

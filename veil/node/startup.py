@@ -37,6 +37,9 @@ KNOWN_CHAIN = "known-chain"
 async def start_chain(base: Foundation, stop: asyncio.Event) -> bool:
     """Starts the chain's client, or has it assume the known chain. Returns False if ``stop`` was set. Raises ConfigInvalid."""
     path, chain = base.settings.directory / KNOWN_CHAIN, base.chain
+    if base.small and base.small.seats:  # its endpoint needs the mesh, which starts later
+        chain.assume(base.small.chain_id)
+        return True
     known_id = _known_chain(path, chain.registry)
     try:
         async with asyncio.timeout(None if known_id is None else CHAIN_WAIT_S):

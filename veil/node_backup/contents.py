@@ -23,7 +23,7 @@ class FileFate(Enum):
 
 TABLE = (
     # Identity and settings.
-    (FileFate.SAVED, "peer.key operator.key deployer.key node.env founding invitations name-keys"),
+    (FileFate.SAVED, "peer.key operator.key deployer.key node.env founding invitations name-keys small-member"),
     (FileFate.SAVED, "chain/genesis chain/address.json chain/peers.json chain/validator.key"),
     (FileFate.SAVED, "chain/programs/signed-*.json chain/signed-*.json"),
     # What keeps kubeconfigs valid.

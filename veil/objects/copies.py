@@ -145,7 +145,9 @@ class Copies:
         self._here.intersection_update(but)
 
     def _peer_states(self) -> dict[PeerId, PeerState]:
-        return {member.peer: member.state for member in self._mesh.members() if member.peer != self._mesh.peer_id}
+        """Leaves out small members, which keep no copies for others."""
+        others = (member for member in self._mesh.members() if member.peer != self._mesh.peer_id)
+        return {member.peer: member.state for member in others if not member.is_small}
 
     def _homes_first(self, peers: Collection[PeerId], homes: Collection[PeerId]) -> list[PeerId]:
         return sorted(peers, key=lambda peer: (peer not in homes, self._random.bytes(8)))

@@ -100,6 +100,8 @@ class FetchContent:
     """The ID of the workload that the content belongs to. Its home nodes and the committee count as holders."""
     size_bytes: int = field(default=0, compare=False)
     """About how large the content is; 0 for a small one."""
+    nearer: tuple[PeerId, ...] = field(default=(), compare=False)
+    """Nodes that may have it, and are asked before the ``holders``: those are on a slow line."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -113,6 +113,10 @@ class Local:
         self._record_number = max(self._record_number + 1, int(self.clock.now_s() * 1e6))
         return self._record_number
 
+    def is_small(self, peer: PeerId) -> bool:
+        """True if ``peer`` is a small member, whose line may be slow."""
+        return (node := self.view.nodes().by_peer.get(peer)) is not None and node.is_small
+
     def is_gone(self, peer: PeerId) -> bool:
         """True if ``peer`` stands aside, or is another node that the mesh calls gone and that answers no probe."""
         return self.liveness.stands_aside(peer) or (peer != self.peer and self.liveness.gone(peer) and self.probes_confirm(peer))

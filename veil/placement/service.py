@@ -7,6 +7,7 @@ view and the results of what it asked for, one at a time, and begins what it ask
 import asyncio
 import logging
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 
@@ -16,7 +17,7 @@ from veil.concurrency.task_set import TaskSet
 from veil.errors import Conflict, NotYet, VeilError
 from veil.identity import Identity
 from veil.mesh.holders import get_from
-from veil.mesh.ports import Mesh, PeerState
+from veil.mesh.ports import RATE_MIN_BYTES_PER_S, Mesh, PeerState
 from veil.placement.committee.pads import PadStore
 from veil.placement.coordinator.notes import RoundSummary
 from veil.placement.core import Core
@@ -572,6 +573,9 @@ class PlacementService:
             is_new = not await self._mesh.has(digest)
             if effect.workload:
                 holders += [*self._local.view.homes(ObjectId(effect.workload)), *sorted(self._local.committee())]
+            if effect.nearer:
+                with suppress(VeilError):  # none of them has it yet
+                    await self._mesh.get(digest, sources=effect.nearer, deadline_s=effect.size_bytes / RATE_MIN_BYTES_PER_S)
             content = await get_from(self._mesh, digest, holders, deadline_s=FETCH_DEADLINE_S, size_bytes=effect.size_bytes)
         except (VeilError, OSError) as error:
             log.info("content %s: %s", digest.hex()[:16], error)

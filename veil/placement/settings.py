@@ -5,9 +5,10 @@ the replica to another node (``reserve_s + 2 * renew_s <= lease_s``, checked her
 hear of every binding, also of one whose coordinator died right after its append.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from veil.errors import ConfigInvalid
+from veil.wire.sealed import CLASS_BYTES
 
 COORDINATORS = 3
 """How many ranks of a shard have appends that count: the coordinator and two stand-ins."""
@@ -122,6 +123,10 @@ class PlacementSettings:
 
     That shows observers when something happens, so it suits only private networks.
     """
+    quiet_renewals: int = 1
+    """While nothing changes, a winner renews only after so many times ``renew_s``."""
+    status_min_bytes: int = CLASS_BYTES
+    """A batch of status records is padded to this size at least. The usual one hides how many there are, and when they change."""
     finality: str = "finalized"
     """How deep a leaf must be before its instance starts."""
 
@@ -196,3 +201,11 @@ LAN = PlacementSettings(
 
 PRESETS = {"dev": DEV, "lan": LAN, "wan": LAN}
 """``wan`` uses the LAN figures, because a message crosses the earth within a round's seconds. Only SWIM is slower there."""
+
+
+def for_small_member(settings: PlacementSettings) -> PlacementSettings:
+    """Returns the settings of a node that pays for each byte. Its line shows when a status changes, and when it is a candidate.
+
+    A lease still outlasts one lost renewal, and a node that has just started still hears this one within three ``renew_s``.
+    """
+    return replace(settings, quiet_renewals=2, status_min_bytes=128, renew_on_change=True, cover_tick_s=0)

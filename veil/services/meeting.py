@@ -30,8 +30,8 @@ WAITS, COMES = b"w", b"c"
 TOKEN_S = 7200
 """How long a token holds; a node asks for a new one after half of that."""
 
-WAIT_S = 60.0
-"""How long a connection waits before another takes its place: many routers forget one that says nothing for some minutes."""
+WAIT_S = 300.0
+"""How long a connection waits before another takes its place. Meanwhile TCP's probes keep it in the routers' tables."""
 
 WAITING_MAX = 256
 """How many connections one member may keep waiting here, for all others together."""

@@ -38,6 +38,7 @@ from veil.store.rows import (
     ProjectionCursor,
 )
 from veil.store.schema import STORE_SCHEMA, STORE_VERSION
+from veil.store.small_members import small_among
 from veil.store.tables import (
     ADDRESS_BLOCKS,
     BEGUN,
@@ -441,7 +442,10 @@ class Projection:
             origins = {row[0]: row[1] for row in self._tables.scan(ORGANISATIONS)}
             rows = [node_from(row) for row in self._tables.scan(NODES)]
             rows = [replace(row, origin=origins[row.operator]) if row.operator in origins else row for row in rows]
-            names = {row[0]: row[1] for row in self._tables.scan(ORGANISATION_RECORDS)}
+            records = [organisation_from(row) for row in self._tables.scan(ORGANISATION_RECORDS)]
+            small = small_among(rows, records, self.policy(), lambda row: row.organisation)
+            rows = [replace(row, is_small=True) if row.peer in small else row for row in rows]
+            names = {record.id: record.name for record in records}
             rows = [replace(row, organisation_name=names[row.organisation]) if row.organisation in names else row for row in rows]
             if compatibility.ORGANISATION_LABELS.is_in(least_version_in(self.policy())):
                 rows = [replace(row, labels=_with_organisation(row)) for row in rows]
@@ -515,7 +519,7 @@ class Projection:
         return row.term if row else Term(0)
 
     def term_members(self, term: int) -> tuple[PeerId, ...]:
-        """The peers, sorted, that were Active and proven when the last block before ``term`` was applied.
+        """The peers, sorted, that were Active, proven and not small when the last block before ``term`` was applied.
 
         Empty when that block is not reached yet, or was before the first event.
         """

@@ -83,6 +83,8 @@ class NodeRow:
     former: tuple[tuple[Address, int], ...] = ()
     origin: Address = Address("")
     organisation_name: str = ""
+    is_small: bool = False
+    """True for a small member (:mod:`veil.store.small_members`)."""
 
     @property
     def organisation(self) -> Address:
@@ -144,12 +146,23 @@ class OrganisationRow:
     name: str = ""
     key: Address
     seat: PeerId
-    """The node that may hold its key share and its validator. Of a witness it is the peer, which is no node."""
+    """The node that may hold its key share and its validator. Of a witness it is the peer, which is no node.
+
+    A small organisation has zeros.
+    """
     joined: int = 0
     """Its number in the order of joining; 0 while the registry stores no record of it."""
     validator: bytes = b""
     witness: bool = False
     offered_key: Address | None = None
+
+    @property
+    def is_small(self) -> bool:
+        return not any(self.seat)
+
+    @property
+    def has_vote(self) -> bool:
+        return not (self.witness or self.is_small)
 
     @property
     def shown(self) -> str:

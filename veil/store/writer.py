@@ -25,6 +25,7 @@ from veil.store.rows import (
     ObjectRow,
     OrganisationRow,
 )
+from veil.store.small_members import small_among
 from veil.store.tables import (
     BEGUN,
     BLOCKS,
@@ -117,9 +118,15 @@ class Writer:
         self.term = term_of(number, timestamp_s, hourly=hourly)
         # Before the first event there is nothing to fix: followers that saw those blocks and those that did not must agree.
         if tip is not None and tip.rv and self.term > tip.term:
-            active = sorted(row[0] for row in self._tables.scan(NODES, "status = ? AND proven", ACTIVE))
             # The terms in between had no events, so that the first one's row holds for all of them.
-            self._tables.write(TERMS, (tip.term + 1, tip.accumulator, b"".join(active)), block=number)
+            self._tables.write(TERMS, (tip.term + 1, tip.accumulator, b"".join(self._possible_coordinators())), block=number)
+
+    def _possible_coordinators(self) -> list[PeerId]:
+        active = [node_from(row) for row in self._tables.scan(NODES, "status = ? AND proven", ACTIVE)]
+        origins = {row[0]: row[1] for row in self._tables.scan(ORGANISATIONS)}
+        records, policy = map(organisation_from, self._tables.scan(ORGANISATION_RECORDS)), self._tables.read(POLICY, 1)
+        small = small_among(active, records, policy[1] if policy else b"", lambda node: origins.get(node.operator, node.operator))
+        return sorted(node.peer for node in active if node.peer not in small)
 
     def _is_hourly(self) -> bool:
         if self._hourly is None:

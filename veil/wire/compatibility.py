@@ -87,6 +87,7 @@ SHARES = ReleaseFeature((0, 9, 0))  # a round may ask only own nodes and shares,
 GUEST_RECORDS = ReleaseFeature((0, 9, 0))  # a node lists its guests for its organisation, and counts their hours
 HIDDEN_NAMES = ReleaseFeature((0, 9, 0))  # the chain has the objects of a new namespace under aliases
 HOME_IMAGES = ReleaseFeature((0, 9, 0))  # a holder fetches a namespace's loaded images from its home nodes
+SMALL_MEMBERS = ReleaseFeature((0, 9, 0))  # a node can be small: it does no work for the cluster
 STANDBY_CHANNEL = ReleaseFeature((0, 9, 0))  # nodes use the state channel only while the chain stands
 SEALED_BY_DEFAULT = ReleaseFeature((0, 9, 0))  # the policy can make new Workloads confidential
 STATUS_RECORDS = ReleaseFeature((0, 9, 0))  # a replica's status is a numbered record

@@ -52,6 +52,9 @@ class NodeOffers(ExtensibleMessage, frozen=True):
     datasets: tuple[DatasetOffer, ...] = ()
     """A node says them from the least version 0.6.0 on."""
 
+    small: bool = False
+    """True if the node is a small member. That counts from the least version 0.9.0 on."""
+
     def dataset(self, digest: bytes) -> DatasetOffer | None:
         """Returns the node's offer of the dataset with ``digest``."""
         return next((offer for offer in self.datasets if offer.digest == digest), None)

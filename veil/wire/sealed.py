@@ -51,9 +51,9 @@ def pad(plaintext: bytes) -> bytes:
     return padded + bytes(-len(padded) % PAD_BYTES)
 
 
-def pad_to_class(plaintext: bytes) -> bytes:
-    """Pads as :func:`pad` does, to CLASS_BYTES times a power of four: the length tells the class alone."""
-    padded, size = plaintext + b"\x80", CLASS_BYTES
+def pad_to_class(plaintext: bytes, least_bytes: int = CLASS_BYTES) -> bytes:
+    """Pads as :func:`pad` does, to ``least_bytes`` times a power of four: the length tells the class alone."""
+    padded, size = plaintext + b"\x80", least_bytes
     while size < len(padded):
         size *= 4
     return padded + bytes(size - len(padded))

@@ -6,14 +6,23 @@ encryption: ``FakeNetwork.passed`` shows each payload as its sender gave it. Mem
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from typing import TypeVar
 
 from tests.doubles.mesh.faults import Delay, Drop, Fault, Hold, Passage
 from veil.errors import DeadlineExceeded, DigestMismatch, LimitExceeded, MeshUnavailable, NotFound
 from veil.identity import peer_id_text
 from veil.mesh.feed import Feed
-from veil.mesh.ports import BLOB_MAX_BYTES, METADATA_MAX_BYTES, REQUEST_MAX_BYTES, Handler, Member, PeerState, Reach
+from veil.mesh.ports import (
+    BLOB_MAX_BYTES,
+    METADATA_MAX_BYTES,
+    REQUEST_MAX_BYTES,
+    Handler,
+    Member,
+    PeerState,
+    Reach,
+    with_small_marked,
+)
 from veil.types import Digest, PeerId
 from veil.wire.codec import sha256
 
@@ -138,6 +147,7 @@ class FakeMesh:
         """What this peer keeps. A test may put wrong bytes here: they are served, and found out by whoever asked."""
         self._network = network
         self._allowed: frozenset[PeerId] = frozenset()
+        self._small: frozenset[PeerId] = frozenset()
         self._handlers: dict[str, Handler] = {}
         self._members: dict[PeerId, Member] = {}
         self._feed = Feed()
@@ -165,8 +175,13 @@ class FakeMesh:
         for task in self._handling:
             task.cancel()
 
-    def allow(self, peers: dict[PeerId, Sequence[str]], organisations: Mapping[PeerId, str] | None = None) -> None:
-        self.organisations = dict(organisations or {})
+    def allow(
+        self,
+        peers: dict[PeerId, Sequence[str]],
+        organisations: Mapping[PeerId, str] | None = None,
+        small: Collection[PeerId] = (),
+    ) -> None:
+        self.organisations, self._small = dict(organisations or {}), frozenset(small)
         self._allowed = frozenset(peers) - {self.peer_id}
         self._members = {peer: member for peer, member in self._members.items() if peer in self._allowed}
         for peer in self._allowed - self._members.keys():
@@ -217,7 +232,7 @@ class FakeMesh:
         return self._network.places.get(peer, ()) if peer in self._allowed else ()
 
     def members(self) -> list[Member]:
-        return [self.own(), *self._members.values()]
+        return with_small_marked([self.own(), *self._members.values()], self._small)
 
     def reach(self) -> Reach:
         return Reach()

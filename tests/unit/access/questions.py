@@ -11,6 +11,7 @@ from tests.unit.node.world import HELLO
 from tests.unit.wire.examples import example
 from veil.access.table import REQUESTS
 from veil.errors import VeilError
+from veil.light_client.calls import RpcCall, pack_calls
 from veil.placement.rules.ranking import shard_of
 from veil.wire.channel import Attested, HeadsQuestion, LedgerQuestion
 from veil.wire.claims import ClaimAddress
@@ -26,6 +27,7 @@ from veil.wire.peers.down_marks import MarkDownQuestion
 from veil.wire.peers.execs import AttachOpen, EphemeralAdd, ExecInput, ExecNext, ExecOpen, PortOpen, RestartOne
 from veil.wire.peers.kept import KeptContents
 from veil.wire.peers.lending import GuestsQuestion, StatementQuestion, SumsQuestion
+from veil.wire.peers.light_client import ChainTip
 from veil.wire.peers.logs import LogNext, LogOpen
 from veil.wire.peers.meetings import ServiceMeetingAsked, ServiceWanted
 from veil.wire.peers.posts import PostQuestion
@@ -76,6 +78,8 @@ def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
         "backup/1": [example_with(BackupOrder, claim=example_with(ClaimAddress, namespace="default"), action="list")],
         "backup/2": [example_with(BackupStop, claim=example_with(ClaimAddress, namespace="default"))],
         "ceremony-post/1": [PostQuestion(name="hello", offset=0, size_bytes=1024)],
+        "chain-calls/1": [pack_calls([RpcCall("eth_getLogs", [{}])])],
+        "chain-tip/1": [ChainTip(block=0)],
         "channel-certified/1": [example_with(Attested)],
         "channel-heads/1": [HeadsQuestion()],
         "channel-ledger/1": [LedgerQuestion(namespace=SPACE)],

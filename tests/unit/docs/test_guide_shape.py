@@ -22,6 +22,7 @@ READ_BY = {
     "join-with-a-kubernetes-cluster": "tests/kubernetes/stories/test_1_joining.py",
     "look-after-a-node": "tests/integration/cli/test_how_to_first_steps.py",
     "run-a-node": "tests/organisations/test_organisations.py",
+    "run-a-node-at-the-edge": "tests/uses/test_edge.py",
     "run-a-registry": "tests/organisations/test_organisations.py",
     "run-without-a-registry": "tests/e2e/test_images.py",
 }

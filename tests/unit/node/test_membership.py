@@ -149,7 +149,7 @@ async def test_bootstrap_says_where_a_registered_peer_is_and_lets_nobody_in(worl
     texts = [f"/ip4/10.9.9.9/tcp/1/p2p/{peer_id_text(peer)}" for peer in (world.other.peer_id, stranger.peer_id)]
     made, _, _ = membership(world, tmp_path, bootstrap=parse_bootstrap(texts))
     allowed: dict[PeerId, object] = {}
-    world.mesh.allow = lambda peers, organisations: allowed.update(peers)  # type: ignore[method-assign,assignment]
+    world.mesh.allow = lambda peers, *_: allowed.update(peers)  # type: ignore[method-assign,assignment]
     world.register(world.other, name="node-2")
     await made.sync()
     assert allowed == {world.other.peer_id: ("/ip4/10.0.0.1/tcp/1", "/ip4/10.9.9.9/tcp/1")}
@@ -159,7 +159,7 @@ async def test_bootstrap_says_where_a_registered_peer_is_and_lets_nobody_in(worl
 async def test_an_address_of_the_own_machine_is_a_peers_on_a_dev_chain_alone(world: World, tmp_path: Path, local: bool) -> None:
     made, _, _ = membership(world, tmp_path, local=local)
     allowed: dict[PeerId, object] = {}
-    world.mesh.allow = lambda peers, organisations: allowed.update(peers)  # type: ignore[method-assign,assignment]
+    world.mesh.allow = lambda peers, *_: allowed.update(peers)  # type: ignore[method-assign,assignment]
     world.register(world.other, name="node-2", addresses=("/ip4/127.0.0.1/tcp/1", "/ip4/10.0.0.1/tcp/1"))
     await made.sync()
     assert allowed == {world.other.peer_id: ("/ip4/127.0.0.1/tcp/1", "/ip4/10.0.0.1/tcp/1")[not local :]}

@@ -20,7 +20,7 @@ from veil.wire.needs import ContainerResources
 
 @pytest.fixture
 def base(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Mock]:
-    made = Mock(chain=AsyncMock(), signer=AsyncMock(), runtime=AsyncMock(), faults=logging.NullHandler())
+    made = Mock(chain=AsyncMock(), signer=AsyncMock(), runtime=AsyncMock(), faults=logging.NullHandler(), small=None)
     made.settings.directory = tmp_path
     monkeypatch.setattr(node, "make_foundation", lambda settings: made)
     yield made

@@ -64,6 +64,7 @@ FREE = {
     "BackupProgress.step": PEOPLE,
     "CeremonyTerms.circuits": PEOPLE,
     "CeremonyTerms.version": PEOPLE,
+    "ChainSource.addresses": f"{CHECKED}: veil.mesh.addresses",
     "CheatEvidence.finding": PEOPLE,
     "CircuitInfo.name": COMPARED,
     "ContainerFigures.name": COMPARED,

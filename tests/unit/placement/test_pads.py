@@ -33,7 +33,7 @@ from veil.placement.committee.pads import (
 from veil.placement.effects import AskPads, CheckPads, DropContent, FetchContent, MakePads
 from veil.placement.local import Local
 from veil.placement.settings import DEV
-from veil.placement.winner.pads import ASKED_AGAIN_S, FAILED_S, PATIENCE_S, OwnPads, maker
+from veil.placement.winner.pads import ASKED_AGAIN_S, FAILED_S, PATIENCE_S, UPLOAD_S, OwnPads, maker
 from veil.store.pads import PadFiles
 from veil.types import Digest, Figures
 from veil.wire.codec import decode, encode, sha256
@@ -378,3 +378,17 @@ def test_a_flood_of_batches_is_bounded(pair) -> None:
     assert pair.ask(other, bytes(32))[1] == [FetchContent(Digest(bytes(32)))], "others are served"
     pair.clock.time_s += CHECKED_WITHIN_S + 1
     assert pair.ask(CANDIDATE.peer_id, b"\1" * 32)[1] == [FetchContent(Digest(b"\1" * 32))]
+
+
+def test_a_small_members_batch_crosses_its_line_once(pair, monkeypatch) -> None:
+    monkeypatch.setattr(Local, "is_small", lambda _, peer: peer == CANDIDATE.peer_id)
+    _, batch, effects = pair.make()
+    (first,) = asked(effects)
+    pair.clock.time_s += UPLOAD_S
+    assert "is sending its pads" in pair.own.problem
+    assert len(asked(pair.own.tick()) - {first}) == 1, "a member that never fetches it does not block the node"
+    pair.own.on_held(first, batch)
+    pair.clock.time_s += UPLOAD_S
+    assert asked(pair.own.tick()) == set(COMMITTEE) - {first}
+    _, (fetch,) = pair.ask(CANDIDATE.peer_id, batch)
+    assert (set(fetch.nearer), fetch.holders) == (set(COMMITTEE[1:]), (CANDIDATE.peer_id,))

@@ -37,8 +37,10 @@ files:
   # the operator's answers, as the message veil/founding.1 (veil/founding/answers.py)
   - { name: founding, since: "0.8.0" }
   # one line for each ticket: "veil1", then veil/invitation.1 and four bytes of its digest in base 32. The joiner's line, also
-  # in its answers, is veil/invitation.2 if it names a block
+  # in its answers, is veil/invitation.2 if it names a block. A small member's is veil/invitation.3
   - { name: invitations/, since: "0.8.0" }
+  # the seats that a small member asks, as the message veil/chain-sources.1
+  - { name: small-member, since: "0.9.0" }
   # JSON with the tag secret-reserve/1: the amounts that the node withholds
   - { name: reserve.json, since: "0.8.0" }
   # JSON with the tag lending/1: the terms of `veil lend`; without it the node lends whatever is free
@@ -265,6 +267,10 @@ messages:
     veil/offered-places.1: "0.8.0"
     veil/pool-wanted.1: "0.8.0"
   requests between nodes:
+    veil/chain-calls.1: "0.9.0"
+    veil/chain-source.1: "0.9.0"
+    veil/chain-sources.1: "0.9.0"
+    veil/chain-tip.1: "0.9.0"
     veil/epoch-consent.1: "0.8.0"
     veil/consents-question.1: "0.8.0"
     veil/consents-answer.1: "0.8.0"

@@ -18,6 +18,7 @@ from veil.chain.organisations.records import read_organisations
 from veil.chain.organisations.requests import JOIN_KINDS, JoinKind, JoinRequest
 from veil.chain.queries import estimate_gas
 from veil.chain.records import InvitationStatus
+from veil.chain.reverts import BareRevert
 from veil.chain.transactions.receipts import SentReceipt
 from veil.errors import Conflict, NotFound
 from veil.store.rows import OrganisationRow
@@ -128,7 +129,13 @@ class Council:
 
     async def invite(self, name: str, kind: JoinKind, ticket: Address, expiry_s: int) -> None:
         """Opens an invitation until ``expiry_s`` (Unix time). The name of a further node only labels its invitation."""
-        await self._send("invite", name_word(name), JOIN_KINDS.index(kind), ticket, expiry_s)
+        try:
+            await self._send("invite", name_word(name), JOIN_KINDS.index(kind), ticket, expiry_s)
+        except BareRevert as error:
+            if kind is not JoinKind.SMALL:
+                raise
+            hint = "add --node, which makes the machine a small member of your own organisation"
+            raise Conflict("a cluster that was founded before 0.9.0 has no small organisations", hint=hint) from error
 
     async def revoke(self, ticket: Address) -> None:
         await self._send("revoke", ticket)

@@ -38,6 +38,8 @@ class JoinKind(StrEnum):
     NODE = "node"
     """A further machine of the inviter's own organisation."""
     WITNESS = "witness"
+    SMALL = "small organisation"
+    """An organisation of one small member. It has no seat, and so no vote, validator or key share."""
 
 
 JOIN_KINDS = tuple(JoinKind)

@@ -26,6 +26,7 @@ from veil.gitops.render.install import PINNED
 from veil.gitops.render.programs import RenderPrograms
 from veil.identity import Identity, peer_id_text
 from veil.lending.stored import read_terms
+from veil.light_client.sources import reads_through_seats
 from veil.members_chain.files import ChainFiles
 from veil.mesh.addresses import check_peer_id, parse_announce, parse_bootstrap, parse_listen
 from veil.node.chain_follower import CLOCK_OFF_MAX_S, SILENCE_MAX_S
@@ -189,7 +190,7 @@ def _age(age_s: float, settings: NodeSettings) -> CheckResult:
     if age_s < -CLOCK_OFF_MAX_S:
         text = f"the newest block is over {CLOCK_OFF_MAX_S} s in this machine's future: its clock is behind"
         return CheckResult("clock", Level.FAIL, text, "set the machine's clock (NTP)")
-    if ChainFiles(settings.directory).genesis.exists():  # an idle members' chain makes few blocks
+    if ChainFiles(settings.directory).genesis.exists() or reads_through_seats(settings.directory):  # few blocks when idle
         return CheckResult("clock", Level.OK, "the newest block is not in this machine's future")
     if age_s > SILENCE_MAX_S:
         text = f"the newest block is {age_s:.0f} s old: the chain is quiet or stands, the endpoint lags, or this clock is ahead"

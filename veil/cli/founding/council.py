@@ -19,6 +19,8 @@ async def own_cluster(directory: Path) -> AsyncIterator[OwnCluster]:
     answers = members_answers(directory)
     if answers.line is not None and answers.line.kind == "witness":
         raise ConfigInvalid("a witness neither invites nor approves", hint="ask a member organisation")
+    if answers.is_small:
+        raise ConfigInvalid("a small member neither invites nor approves", hint="run this on a machine that holds a seat")
     async with registry(directory, None) as chain:
         yield await cluster_at(directory, answers, chain)
 

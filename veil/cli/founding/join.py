@@ -115,8 +115,10 @@ async def _join(machine: "NewMachine", line: "InvitationLine", *, is_confirmed: 
                 "nothing was started: a forged invitation leads into a false cluster", hint="call, then run `veil join`"
             )
         organisation = admitted.inviter if line.kind == "node" else line.name
+        if machine.answers.is_small:
+            _prepare_small_member(machine, line, admitted)
         machine.become_member(organisation, rpc or _prepare_chain(machine, line, admitted), Address(line.registry), line.block)
-    if not rpc:
+    if machine.answers.runs_chain:
         await machine.start_chain()
     if line.kind != "witness":
         await machine.start_node()
@@ -127,7 +129,7 @@ async def _join(machine: "NewMachine", line: "InvitationLine", *, is_confirmed: 
 
 async def _await_approvals(machine: "NewMachine", line: "InvitationLine") -> "JoinProgress":
     from veil.chain.organisations.requests import sign_request
-    from veil.founding.invitation import checkpoint_in
+    from veil.founding.invitation import checkpoint_in, seats_in
     from veil.founding.reception import ask_inviter
     from veil.founding.words import six_words
 
@@ -142,7 +144,9 @@ async def _await_approvals(machine: "NewMachine", line: "InvitationLine") -> "Jo
             note(f"{progress.inviter} invites the {line.kind} {line.name} into {line.charter.cluster}")
             note(f"members: {', '.join(progress.organisations)}")
             note("call them, and read out the six words for their `veil approve`")
-            words = six_words(line.charter, line.genesis, line.block, request.digest(line.terms), checkpoint_in(line))
+            words = six_words(
+                line.charter, line.genesis, line.block, request.digest(line.terms), checkpoint_in(line), seats_in(line)
+            )
             note(f"words: {' '.join(words)}", style="bold")
         return "" if progress.is_admitted else f"{progress.approvals} of {progress.needed} approvals"
 
@@ -151,10 +155,26 @@ async def _await_approvals(machine: "NewMachine", line: "InvitationLine") -> "Jo
     return progress
 
 
+def _prepare_small_member(machine: "NewMachine", line: "InvitationLine", admitted: "JoinProgress") -> None:
+    """Stores the seats that the six words cover. The inviter only adds their addresses."""
+    from veil.founding.invitation import seats_in
+    from veil.founding.reception import SmallJoinProgress
+    from veil.light_client.sources import write_sources
+    from veil.wire.peers.light_client import ChainSource, ChainSources
+
+    addresses = {seat.peer: seat.addresses for seat in admitted.seats} if isinstance(admitted, SmallJoinProgress) else {}
+    seats = tuple(ChainSource(peer=peer, addresses=addresses.get(peer, ())) for peer in seats_in(line))
+    write_sources(machine.directory, ChainSources(chain_id=line.chain_id, seats=seats))
+
+
 def _prepare_chain(machine: "NewMachine", line: "InvitationLine", admitted: "JoinProgress") -> str:
+    """Returns the URL of this machine's endpoint of the members' chain. A small member's node serves that itself."""
+    from veil.members_chain.files import ChainAddress
     from veil.members_chain.founding import prepare
     from veil.members_chain.rules.genesis import Genesis
 
+    if machine.answers.is_small:
+        return ChainAddress(machine.answers.address).rpc_url
     if (genesis := Genesis.from_bytes(admitted.genesis)).digest != line.genesis:
         raise DigestMismatch("the inviter's chain is not the one in the invitation", hint="call the inviter")
     return prepare(machine.directory, genesis, machine.answers.address, [(PeerId(admitted.peer), line.host)])

@@ -100,7 +100,7 @@ class NewMachine:
         self._require("this machine has what a member needs", self._lacks())
         if self.kind is JoinKind.ORGANISATION and installed.missing():
             install_evaluator()
-        if not self.answers.rpc and missing_programs():
+        if self.answers.runs_chain and missing_programs():
             with self.steps.step("geth and CometBFT are installed"):
                 install_programs(self.steps.note)
         if self._terms is not None:  # first: a run that finds answers asks nothing
@@ -116,7 +116,7 @@ class NewMachine:
 
     def _require(self, what: str, lacks: Iterable[str]) -> None:
         with self.steps.step(what):
-            self._services.check(with_chain=not self.answers.rpc)
+            self._services.check(with_chain=self.answers.runs_chain)
             if text := "\n".join(lacks):
                 raise ConfigInvalid(text, hint="mend that, and run the command again")
 
@@ -155,7 +155,7 @@ class NewMachine:
         if shutil.disk_usage(nearest := self._nearest_folder()).free < DISK_MIN_GIB << 30:
             yield f"{nearest} has less than {DISK_MIN_GIB} GiB free"
         yield from _address_faults(self.answers.address)
-        if not self.answers.rpc and missing_programs() and not shutil.which("go"):
+        if self.answers.runs_chain and missing_programs() and not shutil.which("go"):
             yield f"Go is missing, and it builds the chain's programs: {GO_HINT}"
         if settings.runtime == "kubernetes":
             yield "a Kubernetes cluster joins by its chart (docs/how-to/join-with-a-kubernetes-cluster.md)"
@@ -178,12 +178,13 @@ class NewMachine:
         if self.kind is not JoinKind.WITNESS:
             yield from (init.PORT, init.SERVICES_PORT, reception.PORT)
         if not self.answers.rpc:
-            yield from (files.PORT, files.RPC_PORT)
+            yield from (files.PORT, files.RPC_PORT) if self.answers.runs_chain else (files.RPC_PORT,)
 
     def _settings(self, rpc: str, registry: Address, block: int) -> dict[str, str]:
         """Settings in the environment are written down too: a service would not see them."""
         return {
             **init.first_settings(self.answers.address),
+            **({"VEIL_PRESET": "wan"} if self.answers.is_small else {}),
             "VEIL_NODE_NAME": self.answers.name,
             "VEIL_CAPACITY_SHARE": str(self.answers.share_percent / 100),
             **{name: os.environ[name] for name in settings_by_variable().keys() & os.environ.keys()},
@@ -249,7 +250,7 @@ class NewMachine:
         name, cluster = self.answers.organisation, self.answers.charter.cluster
 
         async def attempt() -> str:
-            is_own = self.kind is not JoinKind.ORGANISATION or await self._complete_namespace()
+            is_own = self.kind is JoinKind.NODE or await self._complete_namespace()
             config = kubeconfig.load(self.directory / "api" / "kubeconfig")
             config = replace(config, namespace=name) if is_own else config
             replace_file(self.directory / "kubeconfig", kubeconfig.dump({cluster: config}, cluster).encode())

@@ -15,6 +15,7 @@ from veil.errors import ConfigInvalid, Unavailable
 from veil.founding.answers import members_answers, read_answers
 from veil.founding.report import add_chain, add_invitations, add_keys, add_members, add_survival, advice_for, empty_report
 from veil.founding.survival import TWO_ORGANISATIONS
+from veil.light_client.sources import reads_through_seats
 from veil.manifest.values.conditions import StatusCondition, conditions_of
 from veil.manifest.values.standstill import standstill_condition
 from veil.members_chain.files import ChainFiles
@@ -43,7 +44,7 @@ async def cluster_report(directory: Path) -> Obj:
         except Unavailable as error:
             is_whole = False
             report["next"].append(f"you: the {name} does not answer ({error.message}). {error.hint}")
-    if is_whole:
+    if is_whole and not reads_through_seats(directory):  # a small member does not see which validators sign
         add_survival(report)
         report["next"] += advice_for(report)
     return report
@@ -98,6 +99,7 @@ def print_report(directory: Path, output: str) -> None:
 def _fields(report: Obj) -> Iterator[tuple[str, object]]:
     yield "cluster", report["cluster"]
     yield "witnesses", ", ".join(report["witnesses"])
+    yield "small members", ", ".join(report["smallMembers"])
     if chain := report["chain"]:
         signing = f"{sum(one['signs'] for one in chain['validators'])} of {len(chain['validators'])} validators sign"
         yield "chain", f"{'STOPPED at ' * chain['stopped']}block {chain['block']}; {signing}, and it needs {chain['needed']}"

@@ -125,7 +125,7 @@ class RestoredMachine:
             raise ConfigInvalid(f"this restore was begun at {answers.address}", hint=hint)
         machine = NewMachine(self._directory, answers, no_systemd=no_systemd)
         await machine.prepare()
-        if not answers.rpc:
+        if answers.runs_chain:
             await machine.start_chain()
         if ENV_FILE in self._entries:
             await machine.start_node()

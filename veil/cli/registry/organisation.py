@@ -226,7 +226,7 @@ def _fields(projection: "Projection", row: "OrganisationRow") -> dict[str, Any]:
     return {
         "name": row.name,
         "id": row.id,
-        "kind": "witness" if row.witness else "organisation",
+        "kind": "witness" if row.witness else "small organisation" if row.is_small else "organisation",
         "key": row.key,
         **({"offeredKey": row.offered_key} if row.offered_key else {}),
         "seat": next((node.name for node in nodes if node.peer == row.seat), ""),

@@ -132,8 +132,7 @@ class Daemon:
     def _take(self, head: Message, payload: bytes, nursery: trio.Nursery) -> None:
         match head:
             case Allow():
-                organisations = {PeerId(peer): its for peer, its in head.organisations}
-                self._allow({PeerId(one.peer): one.addresses for one in head.peers}, organisations, nursery)
+                self._allow(head, nursery)
             case Announce():
                 heartbeat = self._heartbeat
                 heartbeat.carry_out(heartbeat.swim.set_metadata(head.metadata, heartbeat.now_s()))
@@ -151,11 +150,12 @@ class Daemon:
             case _:
                 raise WireInvalid(f"the parent sent an unexpected {type(head).__name__}")
 
-    def _allow(self, addresses: dict[PeerId, tuple[str, ...]], organisations: dict[PeerId, str], nursery: trio.Nursery) -> None:
-        addresses.pop(self._me, None)
+    def _allow(self, allowed: Allow, nursery: trio.Nursery) -> None:
+        addresses = {PeerId(entry.peer): entry.addresses for entry in allowed.peers if entry.peer != self._me}
+        small = frozenset(map(PeerId, allowed.small))
         self._allowed = set(addresses)
-        self._heartbeat.allow(self._allowed, organisations)
-        self._links.set_peers(addresses, nursery)
+        self._heartbeat.allow(self._allowed, {PeerId(peer): name for peer, name in allowed.organisations}, small)
+        self._links.set_peers(addresses, nursery, on_demand=small if self._me in small else ())
 
     def _allows(self, peer: PeerId) -> bool:
         return peer in self._allowed

@@ -116,10 +116,10 @@ class Heartbeat:
             else:
                 self._post(effect.peer, effect.frame)
 
-    def allow(self, peers: set[PeerId], organisations: dict[PeerId, str]) -> None:
+    def allow(self, peers: set[PeerId], organisations: dict[PeerId, str], small: frozenset[PeerId]) -> None:
         for peer in [peer for peer in self._outboxes if peer not in peers]:
             self._outboxes.pop(peer).close()
-        self.carry_out(self.swim.allow(peers, self.now_s(), organisations))
+        self.carry_out(self.swim.allow(peers, self.now_s(), organisations, small))
 
     def connection(self, peer: PeerId, connected: bool) -> None:
         """A connection was made or ended."""

@@ -11,7 +11,7 @@ registered. Who asks for it hears how an attempt ended that began after the ques
 import contextlib
 import math
 import random
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 
 import trio
 
@@ -107,8 +107,10 @@ class PeerLinks:
         if self._host.connected(peer) and peer in self._attempts:
             self._attempts.pop(peer).end()
 
-    def set_peers(self, addresses: Mapping[PeerId, Sequence[str]], nursery: trio.Nursery) -> None:
-        """Keep connections to exactly these; cut off the others."""
+    def set_peers(
+        self, addresses: Mapping[PeerId, Sequence[str]], nursery: trio.Nursery, *, on_demand: Collection[PeerId] = ()
+    ) -> None:
+        """Keeps connections to exactly these, and cuts off the others. Peers ``on_demand`` are dialled only for a request."""
         self._nursery = nursery
         gone = self._addresses.keys() - addresses.keys()
         before, self._addresses = self._addresses, {peer: tuple(texts) for peer, texts in addresses.items()}
@@ -118,9 +120,11 @@ class PeerLinks:
         for peer in gone:
             self._hints.pop(peer, None)
             self._attempts.pop(peer, None)
-            self._keepers.pop(peer).cancel()
             nursery.start_soon(self._host.cut_off, peer)
-        for peer in self._addresses.keys() - self._keepers.keys():
+        kept = self._addresses.keys() - on_demand
+        for peer in self._keepers.keys() - kept:
+            self._keepers.pop(peer).cancel()
+        for peer in kept - self._keepers.keys():
             self._keepers[peer] = trio.CancelScope()
             nursery.start_soon(self._keep, peer, self._keepers[peer])
 

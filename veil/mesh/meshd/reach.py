@@ -27,7 +27,8 @@ ASKED = 3
 """How many neighbours try: one in the same building can reach what others cannot."""
 
 ASK_AGAIN_S = 60.0
-"""After one of them did not reach this node."""
+ASK_AGAIN_SHARE = 0.25
+"""After one of them did not reach this node, the pause grows with the time for which that has been so."""
 
 ASK_RARELY_S = 900.0
 """While all is well."""
@@ -61,6 +62,8 @@ class Announcer:
         self._registered = registered
         self._rng = rng
         self._told: Published | None = None
+        self._well_s = trio.current_time()
+        """When the addresses were new, or until when they counted as reached."""
         self._tries: Buckets[PeerId] = Buckets(TRIES_BURST, TRIES_PER_S, PEERS_MAX, trio.current_time)
         self._trying = trio.Lock()
         host.serve(REACH_PROTOCOL, self._on_stream)
@@ -73,6 +76,7 @@ class Announcer:
         """Tells new addresses, of which nobody has tried any."""
         addresses = self.addresses()
         if self._told is None or self._told.addresses != addresses:
+            self._well_s = trio.current_time()
             await self._say(Published(addresses=addresses))
 
     async def run(self) -> None:
@@ -100,7 +104,10 @@ class Announcer:
         if not trials:
             return 0.0  # nobody is connected yet, or has read them in the registry
         await self._say(structs.replace(told, trials=tuple(trials)))
-        return ASK_RARELY_S if all(trial.reached for trial in trials) else ASK_AGAIN_S
+        if all(trial.reached for trial in trials):
+            self._well_s = trio.current_time() + ASK_RARELY_S
+            return ASK_RARELY_S
+        return min(max(ASK_AGAIN_S, ASK_AGAIN_SHARE * (trio.current_time() - self._well_s)), ASK_RARELY_S)
 
     async def _ask(self, peer: PeerId, addresses: tuple[str, ...]) -> Tried | None:
         """None where it did not try any."""

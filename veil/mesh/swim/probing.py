@@ -2,6 +2,9 @@
 
 Members are probed in a random order, each once before any twice, so that the time to the first probe of a dead member is
 bounded (SWIM, section 4.3). A helper that gets no answer says so (nack): who hears neither ack nor nack has itself to blame.
+
+Small members have a rotation of their own. So they do not delay the probes of other members, however many they are, and all
+others together probe each of them once in the interval of the preset WAN.
 """
 
 import random
@@ -12,7 +15,7 @@ from functools import partial
 from veil.mesh.messages import SwimFrame
 from veil.mesh.ports import PeerState
 from veil.mesh.swim.awareness import Awareness
-from veil.mesh.swim.preset import Preset
+from veil.mesh.swim.preset import WAN, Preset
 from veil.mesh.swim.roster import Roster, RosterEntry
 from veil.mesh.swim.timers import Timers
 from veil.types import PeerId
@@ -68,10 +71,13 @@ class Prober:
         self._probes: dict[int, _Probe] = {}
         self._relays: dict[int, _Relay] = {}
         self._rotation: list[PeerId] = []
+        self._small_rotation: list[PeerId] = []
+        self._small_due_s = 0.0
 
     def reset_rotation(self) -> None:
         """Membership changed: newcomers shall not wait for a whole round."""
         self._rotation.clear()
+        self._small_rotation.clear()
 
     def forget(self) -> None:
         """All probes in flight end without a verdict."""
@@ -79,25 +85,32 @@ class Prober:
         self._relays.clear()
 
     def probe_next(self, now_s: float) -> None:
-        """Probes the next member of the rotation."""
+        """Probes the next member of the rotation, and the next small member if that is due."""
+        self._probe_next_of(self._rotation, now_s, are_small=False)
+        if (small := self._roster.small_count) and not self._roster.is_small and now_s >= self._small_due_s:
+            self._small_due_s = now_s + WAN.probe_interval_s * (self._roster.size - small) / small
+            self._probe_next_of(self._small_rotation, now_s, are_small=True)
+
+    def _probe_next_of(self, rotation: list[PeerId], now_s: float, *, are_small: bool) -> None:
         for _ in range(2):
-            while self._rotation:
-                entry = self._roster.get(self._rotation.pop())
+            while rotation:
+                entry = self._roster.get(rotation.pop())
                 if entry is not None and entry.state in PROBED:
                     self.probe(entry, now_s)
                     return
-            self._rotation = [entry.peer for entry in self._roster if entry.state in PROBED and self._has_met(entry, now_s)]
-            self._rng.shuffle(self._rotation)
+            probed = (entry for entry in self._roster if entry.state in PROBED and entry.is_small == are_small)
+            rotation += [entry.peer for entry in probed if self._has_met(entry, now_s)]
+            self._rng.shuffle(rotation)
 
     def probe(self, entry: RosterEntry, now_s: float) -> None:
         """Probes ``entry`` now, unless that is going on already, or it is too early to have met."""
         if not self._has_met(entry, now_s) or any(probe.entry is entry for probe in self._probes.values()):
             return
-        sequence = self._next()
-        ends_s = now_s + self._awareness.scale(self._preset.probe_interval_s)
+        sequence, preset = self._next(), self._preset.towards(is_small=entry.is_small)
+        ends_s = now_s + self._awareness.scale(preset.probe_interval_s)
         self._probes[sequence] = _Probe(entry=entry, ends_s=ends_s)
         self._send(entry.peer, SwimFrame(kind="ping", sequence=sequence))
-        self._timers.at(now_s + self._awareness.scale(self._preset.probe_timeout_s), partial(self._ask_helpers, sequence))
+        self._timers.at(now_s + self._awareness.scale(preset.probe_timeout_s), partial(self._ask_helpers, sequence))
 
     def answered(self, sender: PeerId, sequence: int, acked: bool, now_s: float) -> None:
         """An ack or nack came in."""
@@ -117,13 +130,14 @@ class Prober:
 
     def relay(self, asker: PeerId, sequence: int, target: PeerId, now_s: float) -> None:
         """``asker`` wants ``target`` to be pinged from here."""
-        if self._roster.get(target) is None or len(self._relays) >= RELAYS_MAX:
+        if (entry := self._roster.get(target)) is None or len(self._relays) >= RELAYS_MAX:
             self._send(asker, SwimFrame(kind="nack", sequence=sequence))
             return
         own = self._next()
         self._relays[own] = _Relay(asker=asker, sequence=sequence, target=target)
         self._send(target, SwimFrame(kind="ping", sequence=own))
-        self._timers.at(now_s + NACK_SHARE * self._preset.probe_timeout_s, partial(self._give_up_relay, own))
+        timeout_s = self._preset.towards(is_small=entry.is_small).probe_timeout_s
+        self._timers.at(now_s + NACK_SHARE * timeout_s, partial(self._give_up_relay, own))
 
     def _ask_helpers(self, sequence: int, now_s: float) -> None:
         probe = self._probes.get(sequence)
@@ -132,12 +146,14 @@ class Prober:
         probe.helpers = self._roster.sample(
             self._rng,
             self._preset.indirect_probes,
-            lambda entry: entry.state is PeerState.ALIVE and entry.link == "up" and entry is not probe.entry,
+            lambda entry: (
+                entry.state is PeerState.ALIVE and entry.link == "up" and entry is not probe.entry and not entry.is_small
+            ),
         )
         for helper in probe.helpers:
             self._send(helper, SwimFrame(kind="probe", sequence=sequence, target=probe.entry.peer))
         # A late call must still leave the helpers their time.
-        ends_s = max(probe.ends_s, now_s + self._preset.probe_timeout_s)
+        ends_s = max(probe.ends_s, now_s + self._preset.towards(is_small=probe.entry.is_small).probe_timeout_s)
         self._timers.at(ends_s, partial(self._conclude, sequence))
 
     def _conclude(self, sequence: int, now_s: float) -> None:

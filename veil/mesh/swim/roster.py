@@ -8,10 +8,12 @@ journal, and one far ahead of the clock is refused.
 
 Nobody is dead before k distinct members say so. Nodes are cheap, so that is not enough (:meth:`Roster.is_dead`): a member
 with a connection to the accused goes by its own ping, and one without counts the accusers' organisations.
+
+Small members are often away and hear badly. They do not count towards k, and only the accused heeds their accusations.
 """
 
 import random
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Literal
 
@@ -48,6 +50,7 @@ class RosterEntry:
     state: PeerState = PeerState.SUSPECT
     incarnation: int = 0
     metadata: bytes = b""
+    is_small: bool = False
     allowed_s: float = 0.0
     """When this member heard that it is registered."""
     link: Literal["none", "failed", "up", "cut"] = "none"
@@ -96,6 +99,10 @@ class Roster:
         self._all: list[RosterEntry] = []
         self._organisations: Mapping[PeerId, str] = {}
         self._organisations_for_death = 2
+        self.is_small = False
+        """True if this member is a small one."""
+        self.small_count = 0
+        """How many members are small, this one included."""
 
     def __iter__(self) -> Iterator[RosterEntry]:
         return iter(self._entries.values())
@@ -104,7 +111,7 @@ class Roster:
         return self._entries.get(peer)
 
     def allow(
-        self, peers: Iterable[PeerId], now_s: float, organisations: Mapping[PeerId, str]
+        self, peers: Iterable[PeerId], now_s: float, organisations: Mapping[PeerId, str], small: Collection[PeerId] = ()
     ) -> tuple[list[PeerId], list[PeerId]]:
         """Exactly ``peers`` are registered; gives back who is new and who is gone."""
         # In their order: a set's differs from process to process, and a simulation shall replay in another one.
@@ -117,7 +124,12 @@ class Roster:
             self._entries[peer] = RosterEntry(peer=peer, allowed_s=now_s)
         self._all = list(self._entries.values())
         self._organisations = organisations
-        self._organisations_for_death = max(2, accusers_for_death(len(self._organisations_of((self.me, *wanted)))))
+        self.is_small = self.me in small
+        for entry in self._all:
+            entry.is_small = entry.peer in small
+        accusers = [peer for peer in (self.me, *wanted) if peer not in small]
+        self.small_count = self.size - len(accusers)
+        self._organisations_for_death = max(2, accusers_for_death(len(self._organisations_of(accusers))))
         return new, gone
 
     def _organisations_of(self, peers: Iterable[PeerId]) -> set[str]:
@@ -139,8 +151,8 @@ class Roster:
 
     @property
     def accusers_for_death(self) -> int:
-        """k: as many as the registry wants for a down mark."""
-        return accusers_for_death(self.size)
+        """k: a majority of the members that are not small, and DEATH_ACCUSERS_MAX at most."""
+        return accusers_for_death(self.size - self.small_count)
 
     def is_dead(self, entry: RosterEntry) -> bool:
         """True if k members say so, and no single other organisation can have made it look so to this member.
@@ -198,7 +210,7 @@ class Roster:
             )
         if claim.incarnation != entry.incarnation or entry.incarnation == 0:
             return False
-        if entry.state in (PeerState.LEFT, PeerState.DEAD):
+        if entry.state in (PeerState.LEFT, PeerState.DEAD) or (author != self.me and self._entries[author].is_small):
             return False
         known = entry.suspects if claim.kind == "suspect" else entry.deaths
         if author in known or len(known) < ACCUSERS_MAX:

@@ -12,7 +12,7 @@ tells others at once, not with the next gossip.
 
 import math
 import random
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 
 from veil.errors import LimitExceeded
@@ -122,9 +122,15 @@ class Swim:
             self._give_all(sender, "push")
         return self._drain(now_s)
 
-    def allow(self, peers: Iterable[PeerId], now_s: float, organisations: Mapping[PeerId, str] | None = None) -> list[Effect]:
+    def allow(
+        self,
+        peers: Iterable[PeerId],
+        now_s: float,
+        organisations: Mapping[PeerId, str] | None = None,
+        small: Collection[PeerId] = (),
+    ) -> list[Effect]:
         """Exactly these are registered from now on. Those without one of ``organisations``, this member too, count as one."""
-        _, gone = self.roster.allow(peers, now_s, organisations or {})
+        _, gone = self.roster.allow(peers, now_s, organisations or {}, small)
         for peer in gone:
             self._news.forget(peer)
         self._prober.reset_rotation()
@@ -224,7 +230,8 @@ class Swim:
         accusers = len(entry.suspects.keys() | entry.deaths.keys())
         if entry.suspicion is None:
             entry.state = PeerState.SUSPECT
-            shortest_s, longest_s = self._preset.suspicion_s(self.roster.living(), entry.link == "cut")
+            preset = self._preset.towards(is_small=entry.is_small)
+            shortest_s, longest_s = preset.suspicion_s(self.roster.living(), entry.link == "cut")
             wanted = min(self.roster.accusers_for_death - 1, self.roster.living() - 2)
             entry.suspicion = Suspicion(
                 since_s=now_s, shortest_s=shortest_s, longest_s=longest_s, confirmations_wanted=wanted, accusers=accusers
@@ -256,7 +263,8 @@ class Swim:
         if entry.link == "up" and entry.direct == "heard":
             entry.direct = "asked"
             self._send(entry.peer, SwimFrame(kind="ping"))
-        self._timers.at(now_s + self.awareness.scale(self._preset.probe_timeout_s), look)
+        timeout_s = self._preset.towards(is_small=entry.is_small).probe_timeout_s
+        self._timers.at(now_s + self.awareness.scale(timeout_s), look)
 
     def _refute(self, claim: Statement, signed: Signed, now_s: float) -> None:
         """An accusation, or a claim of an earlier life of this member: outbid it."""
@@ -351,7 +359,7 @@ class Swim:
             return
         self._timers.at(now_s + self._rng.uniform(0.5, 1.5) * self._preset.push_pull_interval_s, self._push_pull)
         # The dead are asked too: one that was only cut off hears that it was given up, and refutes.
-        for peer in self.roster.sample(self._rng, 1, lambda entry: entry.link == "up" and entry.state is not PeerState.LEFT):
+        for peer in self.roster.sample(self._rng, 1, _is_pulled):
             self._give_all(peer, "pull")
 
     def _forgive(self, lateness_s: float) -> None:
@@ -370,6 +378,11 @@ class Swim:
             self._timers.at(now_s + self.awareness.scale(self._preset.gossip_interval_s), self._gossip)
         effects, self._effects = self._effects, []
         return effects
+
+
+def _is_pulled(entry: RosterEntry) -> bool:
+    """True if this member exchanges its whole state with that one. A small member asks by itself, and so sets its own traffic."""
+    return entry.link == "up" and entry.state is not PeerState.LEFT and not entry.is_small
 
 
 def _hears(entry: RosterEntry) -> bool:

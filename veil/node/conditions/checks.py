@@ -136,5 +136,5 @@ def check_services(services: CarrierSupervisor | None, reachability: Reachabilit
 
 
 def check_controllers(controllers: ControllersChild) -> str:
-    """Checks that the controllers' process runs."""
-    return "" if controllers.pid else "the controllers' process is not running"
+    """Checks that the controllers' process runs, unless a small member has had no work for it yet."""
+    return "" if controllers.pid or controllers.is_unneeded else "the controllers' process is not running"

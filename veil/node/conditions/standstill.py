@@ -1,7 +1,8 @@
 """The node judges by itself whether its chain stands, and says in one condition what that means for workloads.
 
 On the members' chain it asks this machine's chain service, and on any other chain the RPC endpoint
-(:mod:`veil.chain.missing_blocks`). No other member's word counts.
+(:mod:`veil.chain.missing_blocks`). No other member's word counts. A small member has no copy of the members' chain, and goes by
+a majority of the seats.
 """
 
 import asyncio
@@ -13,13 +14,16 @@ from pathlib import Path
 from veil.chain.missing_blocks import MissingBlocks
 from veil.chain.standstill import Standstill
 from veil.channel.authority import majority, organisation_seats
-from veil.errors import VeilError
+from veil.errors import ChainUnavailable, VeilError
+from veil.light_client.client import LightClient
+from veil.light_client.majority import SeatMajority
 from veil.manifest.values.standstill import WORKLOADS_GO_ON, WORKLOADS_WAIT
 from veil.members_chain.files import ChainFiles
 from veil.members_chain.status import chain_status
 from veil.mesh.ports import Mesh, PeerState
 from veil.node.conditions.health import ConditionVerdict
 from veil.store.projection import Projection
+from veil.store.rows import NodeRow
 from veil.types import Address, Clock, Obj, PeerId
 from veil.wire.policy import has_standby_channel, names_channel
 
@@ -49,7 +53,9 @@ class StandstillWatch:
         mesh: Mesh,
         clock: Clock,
         on_change: Callable[[], None],
+        light_client: LightClient | None = None,
     ) -> None:
+        self._light_client = light_client
         self._directory = directory
         self._has_service = ChainFiles(directory).genesis.exists()
         self._blocks = blocks
@@ -78,7 +84,7 @@ class StandstillWatch:
         while True:
             try:
                 async with asyncio.timeout(STANDSTILL_KEPT_S):
-                    self._standstill = await (self._ask_service() if self._has_service else self._ask_endpoint())
+                    self._standstill = await self._look()
                 self._checked_s = self._clock.monotonic_s()
             except (VeilError, OSError) as error:
                 self.failure = f"whether the chain stands is not known: {error}"
@@ -99,6 +105,22 @@ class StandstillWatch:
         tip = self._projection.tip()
         return tip.number if tip is not None else 0
 
+    async def _look(self) -> Standstill | None:
+        if self._light_client is not None:
+            return self._ask_seats(self._light_client.majority)
+        return await (self._ask_service() if self._has_service else self._ask_endpoint())
+
+    def _ask_seats(self, seats: SeatMajority) -> Standstill | None:
+        if (tip := seats.tip) is None:
+            raise ChainUnavailable(seats.problem)
+        self.failure = ""
+        if tip.stands:
+            self._live_s = -math.inf
+            return Standstill(tip.block, self._silent_names())
+        if self._newest_block() >= tip.block:
+            self._live_s = self._clock.monotonic_s()
+        return None
+
     async def _ask_service(self) -> Standstill | None:
         asked_s, status = self._clock.monotonic_s(), await chain_status(self._directory)
         self.failure = "its chain catches up" if status.catching_up and not status.is_stopped else ""
@@ -113,15 +135,19 @@ class StandstillWatch:
         newest = self._newest_block()
         stands = await self._blocks.stands_at(newest)
         self.failure = ""
-        if not stands:
-            return None
+        return Standstill(newest, self._silent_names()) if stands else None
+
+    def _silent_names(self) -> tuple[str, ...]:
         silent = _silent_organisations(self._projection, self._mesh)
-        names = [row.shown for row in self._projection.organisations() if row.name and row.id in silent]
-        return Standstill(newest, tuple(sorted(names)))
+        return tuple(sorted(row.shown for row in self._projection.organisations() if row.name and row.id in silent))
 
 
 def _live_peers(mesh: Mesh) -> set[PeerId]:
     return {mesh.peer_id, *(member.peer for member in mesh.members() if member.state is PeerState.ALIVE)}
+
+
+def _full_members(projection: Projection) -> list[NodeRow]:
+    return [node for node in projection.members().values() if not node.is_small]
 
 
 def _reaches_majority(projection: Projection, mesh: Mesh) -> bool:
@@ -129,12 +155,12 @@ def _reaches_majority(projection: Projection, mesh: Mesh) -> bool:
     if has_standby_channel(projection.policy()):
         seats = organisation_seats(projection)
         return len({seat.peer for seat in seats} & _live_peers(mesh)) >= majority(seats)
-    return 2 * len(_silent_organisations(projection, mesh)) < len({node.organisation for node in projection.members().values()})
+    return 2 * len(_silent_organisations(projection, mesh)) < len({node.organisation for node in _full_members(projection)})
 
 
 def _silent_organisations(projection: Projection, mesh: Mesh) -> set[Address]:
     """Returns the organisations of which no node answers this one."""
-    alive, nodes = _live_peers(mesh), projection.members().values()
+    alive, nodes = _live_peers(mesh), _full_members(projection)
     return {node.organisation for node in nodes} - {node.organisation for node in nodes if node.peer in alive}
 
 

@@ -1,6 +1,7 @@
 """The acting home node makes its organisation's further machines home nodes, where the owner has not chosen any.
 
-Only a node whose account owns the namespace is added. Its organisation has approved it, and it could name itself.
+Only a node whose account owns the namespace is added. Its organisation has approved it, and it could name itself. A small member
+is left out: it stands where Secrets are easily stolen, and is often away.
 """
 
 import logging
@@ -52,5 +53,6 @@ class FurtherHomes:
         kept = [home for home in access.homes(namespace) if access.is_member(home)]
         if not all(access.is_own(home, namespace) for home in kept):
             return access.homes(namespace)
-        running = alive_among(self._mesh, access.siblings(self._mesh.peer_id))
+        small = {member.peer for member in self._mesh.members() if member.is_small}
+        running = alive_among(self._mesh, [peer for peer in access.siblings(self._mesh.peer_id) if peer not in small])
         return (*kept, *(peer for peer in running if peer not in kept and access.is_own(peer, namespace)))[:HOMES_MAX]

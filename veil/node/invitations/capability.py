@@ -4,6 +4,7 @@ from functools import partial
 
 from veil.chain.organisations.council import council_of
 from veil.founding.reception import Reception
+from veil.light_client.sources import sources_in
 from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts
 
@@ -15,7 +16,13 @@ class InvitationsCapability(Capability):
 
     def __init__(self, node: CoreParts) -> None:
         base, settings = node.base, node.base.settings
-        self._reception = Reception(settings.directory, base.identity, partial(council_of, base.chain), base.clock)
+        self._reception = Reception(
+            settings.directory,
+            base.identity,
+            partial(council_of, base.chain),
+            base.clock,
+            partial(sources_in, node.state.projection),
+        )
 
     def loops(self) -> list[Periodic]:
         return [Periodic("port for joiners", self._reception.sync, SYNC_S)]

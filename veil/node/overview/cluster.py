@@ -11,6 +11,7 @@ from veil.founding import report as parts
 from veil.founding.answers import members_answers, read_answers
 from veil.founding.approval import GAINS, approve_heard, cluster_at, invitation_fields, requests_of
 from veil.founding.survival import TWO_ORGANISATIONS
+from veil.light_client.sources import reads_through_seats
 from veil.members_chain.files import ChainFiles
 from veil.node.epochs.consent_files import ConsentFiles
 from veil.settings.node import NodeSettings
@@ -82,7 +83,8 @@ class ClusterOverview:
             async with asyncio.timeout(CHAIN_WAIT_S):
                 if ChainFiles(self._directory).genesis.exists():
                     await parts.add_chain(self._directory, report)
-                parts.add_survival(report)
+                if not reads_through_seats(self._directory):
+                    parts.add_survival(report)
                 if (address := self._projection.council()) is not None:
                     await self._add_invitations(report, Council(self._chain, address))
         except (VeilError, OSError):

@@ -10,6 +10,7 @@ from veil.node.homes.capability import HomesCapability
 from veil.node.images.capability import ImagesCapability
 from veil.node.invitations.capability import InvitationsCapability
 from veil.node.lending.capability import LendingCapability
+from veil.node.light_clients.capability import LightClientsCapability
 from veil.node.moves.capability import MovesCapability
 from veil.node.overview.capability import OverviewCapability
 from veil.node.owners.capability import OwnersCapability
@@ -54,6 +55,7 @@ CAPABILITIES: tuple[Callable[[CoreParts], Capability], ...] = (
     MovesCapability,
     RenewalCapability,
     InvitationsCapability,
+    LightClientsCapability,
     OverviewCapability,
 )
 

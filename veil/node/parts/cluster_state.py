@@ -6,6 +6,7 @@ from functools import partial
 from veil.access.log import AccessLog
 from veil.homes.acting import ActingHome
 from veil.lending.guest_book import GuestBook
+from veil.light_client.client import LightClient
 from veil.mesh.addresses import parse_place
 from veil.mesh.client import LibP2PMesh
 from veil.mesh.listening import Addressing
@@ -45,6 +46,8 @@ class ClusterState:
     acting: ActingHome
     reports: InstanceReports
     follower: ChainFollower
+    light_client: LightClient | None
+    """Only a small member of a members' chain has one."""
     contents: Contents
     name_keys: NameKeys
     reader: ChainReader
@@ -109,6 +112,9 @@ def make_cluster_state(base: Foundation, circles: Circles) -> ClusterState:
         acting=ActingHome(mesh, projection, base.clock, circles.reset_watches),
         reports=reports,
         follower=ChainFollower(chain, projection, base.clock, events.note_block),
+        light_client=LightClient(directory, base.small, settings.rpc_urls[0], mesh, projection)
+        if base.small and base.small.seats
+        else None,
         contents=contents,
         name_keys=NameKeys(directory, base.identity, mesh, projection, partial(circles.wake, Duty.OBJECTS)),
         reader=ChainReader(store, projection, contents, mesh),

@@ -21,7 +21,7 @@ from veil.node.runtimes import registries_of
 from veil.node.signed_images import SignedImages
 from veil.placement.rules.policies import OWNER, Traits
 from veil.placement.service import Participant, PlacementService, PlacementStorage
-from veil.placement.settings import PRESETS
+from veil.placement.settings import PRESETS, for_small_member
 from veil.pods.namespace import KubernetesNamespace
 from veil.signatures.signers import read_signer
 from veil.signatures.verifier import SignatureVerifier
@@ -106,7 +106,7 @@ def _placement(
     reserve: SecretReserve,
     exposure: Exposure,
 ) -> PlacementService:
-    settings = base.settings
+    settings, preset = base.settings, PRESETS[base.settings.preset]
 
     def reserve_for(workload: ObjectId) -> Figures | None:
         return reserve.amounts if reserve.percent and not state.viewpoint.owns(workload) else None
@@ -127,7 +127,7 @@ def _placement(
             view=state.view,
             clock=base.clock,
             random=base.random,
-            settings=replace(PRESETS[settings.preset], finality=settings.finality),
+            settings=replace(for_small_member(preset) if base.small else preset, finality=settings.finality),
             next_epoch=lambda: keys.epochs.next_parts,
             has_read_chain=lambda: state.follower.caught_up,
             chain_is_live=lambda: state.follower.is_live,

@@ -12,6 +12,7 @@ from veil.errors import ConfigInvalid
 from veil.identity import Identity
 from veil.lending.stored import FILE as TERMS_FILE
 from veil.lending.stored import Lending
+from veil.light_client.sources import read_sources
 from veil.mesh.addresses import check_peer_id, parse_announce, parse_bootstrap, parse_listen
 from veil.node.access.listeners import Endpoint
 from veil.node.conditions.faults import Faults
@@ -21,6 +22,7 @@ from veil.runtime.ports import Runtime
 from veil.settings.node import NodeSettings
 from veil.store.journal import Journal
 from veil.types import Address, Clock, PeerId, Random, SystemClock, SystemRandom
+from veil.wire.peers.light_client import ChainSources
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -42,6 +44,8 @@ class Foundation:
     chain: RegistryChain
     endpoint: Endpoint
     faults: Faults
+    small: ChainSources | None = None
+    """A small member has this, with the seats through which it reads the members' chain."""
 
 
 def make_foundation(settings: NodeSettings) -> Foundation:
@@ -84,4 +88,5 @@ def make_foundation(settings: NodeSettings) -> Foundation:
         chain=chain,
         endpoint=Endpoint(settings),
         faults=Faults(),
+        small=read_sources(directory),
     )

@@ -4,13 +4,15 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
+from msgspec import structs
+
 from veil.channel.channel import Channel, ChannelChain
 from veil.channel.contract import ChannelContract
 from veil.manifest.references import Objects
 from veil.mesh.places import node_at
 from veil.node.channel import ChannelSwitch
 from veil.node.child_logs import CONTROLLERS_LOG
-from veil.node.controllers import ControllersChild
+from veil.node.controllers import ControllersChild, has_work_for_controllers
 from veil.node.epochs.facts import sealing_keys
 from veil.node.membership import Introduction, Membership, MeshAddresses
 from veil.node.parts.circles import Circles
@@ -75,6 +77,9 @@ def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
             operator=base.chain.operator,
             git_paths=settings.git_paths,
             git_hosts=settings.git_hosts,
+            is_needed=partial(has_work_for_controllers, store, work.placement.coordinates, acting.acts_on)
+            if base.small
+            else None,
         ),
         replication=Replication(
             mesh=mesh, projection=projection, store=store, copies=writer.copies, acting=acting, clock=base.clock
@@ -167,11 +172,16 @@ def _membership(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
         introduction=Introduction(
             name=settings.name,
             labels=dict(settings.labels),
-            offers=lambda: work.hosting.offers,
+            offers=lambda: structs.replace(work.hosting.offers, small=base.small is not None),
             taints=dict(settings.taints),
             agreed=applied_policy_digest,
             abstains=lambda: keys.epochs.abstains,
             stands_aside=lambda: circles.absence.stands_aside,
         ),
-        where=MeshAddresses(addresses=lambda: state.mesh.published, bootstrap=base.bootstrap, local=state.is_local),
+        where=MeshAddresses(
+            addresses=lambda: state.mesh.published,
+            bootstrap=base.bootstrap,
+            seats=lambda: state.light_client.seats if state.light_client else {},
+            local=state.is_local,
+        ),
     )

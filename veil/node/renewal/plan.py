@@ -59,7 +59,9 @@ def same_organisations(facts: PlanFacts) -> CommitteeSeats:
     confirmed it, because an administrator can register a node for any account.
     """
     active, committee = facts.active, []
-    others = (row for row in facts.members.values() if row.peer not in active.committee and row.confirmed_operator)
+    others = (
+        row for row in facts.members.values() if row.peer not in active.committee and row.confirmed_operator and not row.is_small
+    )
     spare = sorted(others, key=lambda row: (row.registered_rv, row.peer))
     for peer in map(PeerId, active.committee):
         if peer in facts.members:

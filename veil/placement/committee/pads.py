@@ -154,9 +154,15 @@ class HeldPads:
             fetch.turn_ends_s = now + TURN_S
 
     def _fetch_of(self, batch: Digest) -> FetchContent:
-        """Returns the fetch of a batch from the nodes that claim to have made it, or from members if those are gone."""
+        """Returns the fetch of a batch from the nodes that claim to have made it, or from members if those are gone.
+
+        A small member sends its batch only once, and the other members fetch it from the first.
+        """
         makers = [maker for maker, digest in self._fetches if digest == batch and not self.local.seems_gone(maker)]
-        return FetchContent(batch, tuple(makers or sorted(self.local.committee())), size_bytes=BATCH_BYTES)
+        members = sorted(self.local.committee())
+        others = (member for member in members if member != self.local.peer and not self.local.seems_gone(member))
+        nearer = tuple(others) if any(map(self.local.is_small, makers)) else ()
+        return FetchContent(batch, tuple(makers or members), size_bytes=BATCH_BYTES, nearer=nearer)
 
     def on_content(self, batch: Digest, content: bytes | None, *, is_new: bool = False) -> Effects:
         effects: Effects = []

@@ -64,7 +64,9 @@ def is_signed_apart(view: ClusterView, signers: Collection[bytes]) -> bool:
     """True if the signers belong to two organisations, or the cluster has only one."""
     nodes = view.nodes()
     organisations = {nodes.by_peer[PeerId(signer)].organisation for signer in signers if signer in nodes.by_peer}
-    return len(organisations) > 1 or all(node.organisation in organisations for node in nodes.members.values())
+    return len(organisations) > 1 or all(
+        node.organisation in organisations for node in nodes.members.values() if not node.is_small
+    )
 
 
 def _is_admissible(local: Local, bound: Bound) -> bool:

@@ -71,7 +71,11 @@ class Ranking:
         organisations = {members[peer].organisation for peer in first if peer in members}
         reserves = []
         for peer in order(shard, term, tuple(members), self._cluster):
-            if len(organisations) < COORDINATORS and members[peer].organisation not in organisations:
+            if (
+                len(organisations) < COORDINATORS
+                and not members[peer].is_small
+                and members[peer].organisation not in organisations
+            ):
                 organisations.add(members[peer].organisation)
                 reserves.append(peer)
         return tuple(reserves)
@@ -117,4 +121,6 @@ class Ranking:
 
     def _active(self) -> tuple[PeerId, ...]:
         rows = self._view.nodes()
-        return rows.derived(ACTIVE, lambda: tuple(row.peer for row in rows if row.proven and row.status == ACTIVE))
+        return rows.derived(
+            ACTIVE, lambda: tuple(row.peer for row in rows if row.proven and row.status == ACTIVE and not row.is_small)
+        )

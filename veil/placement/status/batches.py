@@ -27,6 +27,9 @@ log = logging.getLogger(__name__)
 PACE = BatchPace(items_max=RENEWALS_MAX, patience_s=0.1, gather_s=0.15)
 """A replica that starts changes its status several times while they gather, and only the last one is sent."""
 
+ACKS_MIN_BYTES = 384
+"""This holds the usual answers to the largest batch. The answer to a smaller request begins at that request's size."""
+
 BATCH_MAX_BYTES = 250_000
 """A batch ends before this size, so that long termination messages cost no lease."""
 
@@ -77,7 +80,7 @@ class StatusBatches:
     async def _ask(self, peer: PeerId, entries: Sequence[StatusEntry]) -> Sequence[StatusAck]:
         if peer == self._roles.local.peer:
             return self._receive(peer, entries)
-        batch = pad_to_class(encode(StatusBatch(entries=tuple(entries))))
+        batch = pad_to_class(encode(StatusBatch(entries=tuple(entries))), self._roles.local.settings.status_min_bytes)
         return decode(unpad(await self._mesh.request(peer, STATUS, batch, deadline_s=ANSWER_MAX_S)), StatusAcks).acks
 
     async def _send_signed(self, peer: PeerId, due: Iterable[SendStatus]) -> None:
@@ -91,7 +94,7 @@ class StatusBatches:
 
     async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
         acks = self._receive(peer, decode(unpad(payload), StatusBatch).entries)
-        return pad_to_class(encode(StatusAcks(acks=tuple(acks))))
+        return pad_to_class(encode(StatusAcks.of(acks)), min(len(payload), ACKS_MIN_BYTES))
 
     def _receive(self, peer: PeerId, entries: Iterable[StatusEntry]) -> list[StatusAck]:
         acks, effects = self._roles.receive_status(peer, entries)

@@ -72,7 +72,8 @@ class Announcements:
         if member.has_probed or member.proofs not in (None, proofs):
             return True
         is_unsure = not member.is_sure and now < member.agreed_s + settings.lease_s
-        return (bool(proofs or self._moving or member.freed) or is_unsure) and now >= member.sent_s + settings.renew_s
+        pause_s = settings.renew_s * (settings.quiet_renewals if member.is_sure and not self._moving else 1)
+        return (bool(proofs or self._moving or member.freed) or is_unsure) and now >= member.sent_s + pause_s
 
     def _announce(self, peer: PeerId, kept: list[Binding]) -> AnnounceHolding:
         member, reads_endorsements = self._members[peer], self.local.peer_has(peer, compatibility.ENDORSEMENTS)

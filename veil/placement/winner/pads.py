@@ -39,6 +39,9 @@ PATIENCE_S = 10.0
 SWIM does not declare a member dead that it never heard, so without this limit one absent member would block the node.
 """
 
+UPLOAD_S = 300.0
+"""A small member asks one member first, so that its batch crosses its line once. After each such time it asks one more."""
+
 FAILED_S = 30.0
 """How long to wait after a batch could not be made."""
 
@@ -103,10 +106,13 @@ class OwnPads:
         if parts is None or not parts.encryptor.uses_pads:
             return ""
         own = [batch for batch in self._batches if batch.epoch == parts.key_epoch.epoch]
-        present = {peer for peer in self._seen.intersection(parts.key_epoch.committee) if not self.local.seems_gone(peer)}
+        seen = self.local.committee() if self.local.is_small(self.local.peer) else self._seen  # it asks only one at first
+        present = {peer for peer in seen if peer in parts.key_epoch.committee and not self.local.seems_gone(peer)}
         is_able = len(present) >= parts.key_epoch.threshold
         if any(self._is_held(batch, parts) or not (is_able or self._is_waited_for(batch, parts)) for batch in own):
             return ""
+        if own and self.local.is_small(self.local.peer):
+            return "this node is sending its pads to the committee: 11 MB, which can take minutes"
         return "too few members of the committee hold this node's pads" if own else "this node's first pads are being made"
 
     def make_telemetry(
@@ -233,6 +239,9 @@ class OwnPads:
 
     def _ask(self, batch: _Batch, parts: EpochParts) -> Effects:
         lacking = self._members_without(batch, parts)
+        if self.local.is_small(self.local.peer) and not batch.holders:
+            in_turn = sorted(lacking, key=lambda peer: sha256(batch.digest + peer))
+            lacking = in_turn[: 1 + int((self.local.now() - batch.made_s) / UPLOAD_S)]
         pause_s = min(max(ASKED_AGAIN_S, ASKED_AGAIN_SHARE * (batch.asked_s - batch.made_s)), ASKED_AGAIN_MAX_S)
         if not lacking or self.local.now() < batch.asked_s + pause_s:
             return []

@@ -113,8 +113,9 @@ class RenewalSchedule:
         """Sends one renewal now, to the shard's coordinators and the home nodes."""
         key = binding.key
         self._ends.pop(key, None)  # it is here again
-        self._due_s[key] = self._next_s()
-        record, shard = self._record(binding), Shard(bound_of(binding.bound).shard)
+        last, record, shard = self._records.get(key), self._record(binding), Shard(bound_of(binding.bound).shard)
+        is_quiet = record is last and binding.state == "bound" and key not in self.moving
+        self._due_s[key] = self._next_s(self.local.settings.quiet_renewals if is_quiet else 1)
         return [SendStatus(peer, key, self._readable(peer, key, record)) for peer in self._receivers(shard, key)]
 
     def record_for(self, peer: PeerId, binding: Binding) -> StatusRecord:
@@ -141,9 +142,9 @@ class RenewalSchedule:
             self._records[key] = StatusRecord(number=number, report=renew, endorsements=claim.endorsements, details=details)
         return self._records[key]
 
-    def _next_s(self) -> float:
-        """Returns this node's next moment, at most a cadence from now."""
-        renew_s = self.local.settings.renew_s
+    def _next_s(self, cadences: int = 1) -> float:
+        """Returns this node's next moment, at most so many cadences from now."""
+        renew_s = cadences * self.local.settings.renew_s
         return ((self.local.now() - self._moment_s) // renew_s + 1) * renew_s + self._moment_s
 
     # ends

@@ -1,9 +1,11 @@
 """Defines the record by which a replica's status reaches coordinators and home nodes (:mod:`veil.placement.status`)."""
 
+from collections.abc import Sequence
 from typing import Annotated
 
 from msgspec import Meta
 
+from veil.errors import WireInvalid
 from veil.types import SHARDS
 from veil.wire.codec import Message
 from veil.wire.peers.containers import CONTAINERS_MAX, ContainerReport
@@ -57,9 +59,23 @@ class StatusAck(Message, frozen=True, tag="veil/status-ack.1"):
 
 
 class StatusAcks(Message, frozen=True, tag="veil/status-acks.1"):
-    """Answers a batch, in its order."""
+    """Answers a batch. Most entries get the same answer, so each takes one byte here."""
 
-    acks: Annotated[tuple[StatusAck, ...], Meta(max_length=RENEWALS_MAX)]
+    distinct: Annotated[tuple[StatusAck, ...], Meta(max_length=RENEWALS_MAX)]
+    places: Annotated[bytes, Meta(max_length=RENEWALS_MAX)]
+    """For each entry in the batch's order, the place of its answer in ``distinct``."""
+
+    @classmethod
+    def of(cls, acks: Sequence[StatusAck]) -> "StatusAcks":
+        distinct = tuple(dict.fromkeys(acks))
+        return cls(distinct=distinct, places=bytes(map(distinct.index, acks)))
+
+    @property
+    def acks(self) -> list[StatusAck]:
+        """Returns the answers in the batch's order. Raises WireInvalid."""
+        if any(place >= len(self.distinct) for place in self.places):
+            raise WireInvalid("a status entry has no answer")
+        return [self.distinct[place] for place in self.places]
 
 
 class HeldRecords(Message, frozen=True, tag="veil/holdings-answer.2"):

@@ -176,7 +176,7 @@ async def test_on_the_members_chain_the_own_service_decides(tmp_path: Path, monk
 )
 def test_the_condition_and_readiness_say_whether_workloads_go_on(has_channel: bool, heard: int, words: str, lacks: int) -> None:
     policy = write_policy(ClusterPolicy(channel=b"c" * 20, channel_standby=True, least_version=(0, 9, 0))) if has_channel else b""
-    nodes = {number: Mock(peer=number, organisation=number, state=PeerState.ALIVE) for number in range(3)}
+    nodes = {number: Mock(peer=number, organisation=number, state=PeerState.ALIVE, is_small=False) for number in range(3)}
     projection, mesh = (
         Mock(members=lambda: nodes, policy=lambda: policy),
         Mock(peer_id=0, members=lambda: [*nodes.values()][:heard]),

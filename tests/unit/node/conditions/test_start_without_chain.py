@@ -34,7 +34,7 @@ class CheckedEndpoint(GethPool):
         signer = LocalSigner.generate()
         chain = RegistryChain("http://pool.invalid", registry, signer)
         chain.endpoints.current()._exchange = self.exchange  # type: ignore[method-assign]
-        return Mock(chain=chain, signer=signer, settings=Mock(directory=directory))
+        return Mock(chain=chain, signer=signer, settings=Mock(directory=directory), small=None)
 
 
 @pytest.mark.parametrize(

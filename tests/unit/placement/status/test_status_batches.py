@@ -6,8 +6,13 @@ import pytest
 
 from tests.unit.placement.simulator.cluster import Cluster
 from veil.errors import MeshUnavailable
+from veil.placement.settings import for_small_member
+from veil.placement.status.batches import ACKS_MIN_BYTES
 from veil.placement.status.signed_renewals import ONE_BY_ONE_S, PADDED, RENEW, UNPADDED
-from veil.wire.peers.status import STATUS
+from veil.wire.codec import decode, encode
+from veil.wire.peers.status import STATUS, StatusAck, StatusAcks
+from veil.wire.placement.renewals import RENEWALS_MAX
+from veil.wire.placement.rounds import InstanceStatus, RenewReply
 
 pytestmark = pytest.mark.looptime
 REST_S = 10
@@ -70,7 +75,25 @@ async def test_the_size_of_a_batch_does_not_count_replicas(tmp_path, form):
         with_one = set(sizes)
         await cluster.all_bound(await cluster.apply("more", 2))
         await asyncio.sleep(REST_S)
-    assert set(sizes) == with_one == {(4096, 4096)}
+    assert set(sizes) == with_one == {(4096, ACKS_MIN_BYTES if form == STATUS else 4096)}
+
+
+def test_the_usual_answers_to_the_largest_batch_have_the_size_of_one():
+    acks = [StatusAck(is_kept=True, reply=RenewReply(keep=True, informed=place % 3 == 0)) for place in range(RENEWALS_MAX)]
+    assert len(answer := encode(StatusAcks.of(acks))) < ACKS_MIN_BYTES
+    assert decode(answer, StatusAcks).acks == acks
+
+
+async def test_a_small_member_at_rest_renews_half_as_often_and_keeps_its_replica(tmp_path):
+    async with Cluster(tmp_path) as cluster:
+        await at_rest(cluster, replicas=1)
+        (holder,) = (member for member in cluster.members if member.held())
+        holder.service.status_changed(*holder.held(), InstanceStatus(phase="Running", ready=True))
+        held, usual = holder.held(), await count(cluster)
+        holder.service.local.settings = for_small_member(cluster.settings)
+        assert (await count(cluster))[STATUS] == pytest.approx(usual[STATUS] / 2, abs=3)
+        await asyncio.sleep(2 * cluster.settings.lease_s)
+        assert [member.held() for member in cluster.members if member.held()] == [held]
 
 
 async def test_a_node_of_the_version_before_is_sent_batches_as_it_takes_them(tmp_path):

@@ -1,0 +1,1 @@
+"""Serves the members' chain to small members, and on a small member reads it."""

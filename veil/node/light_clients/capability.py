@@ -1,0 +1,46 @@
+"""Lets a node with a copy of the members' chain answer small members, and runs a small member's own light client."""
+
+from collections.abc import Mapping
+
+from veil.errors import Forbidden
+from veil.light_client.seat import SeatAnswers
+from veil.members_chain.files import ChainFiles
+from veil.mesh.ports import Handler
+from veil.node.loop import Periodic
+from veil.node.parts.capability import Capability, CoreParts
+from veil.types import PeerId
+from veil.wire.peers.light_client import CALLS_PROTOCOL, TIP_PROTOCOL
+
+SYNC_S = 10.0
+
+
+class LightClientsCapability(Capability):
+    """Has the seat's side or the small member's side of :mod:`veil.light_client`. On an outside chain it has neither."""
+
+    def __init__(self, node: CoreParts) -> None:
+        self._client = node.state.light_client
+        self._follower = node.state.follower
+        self._has_chain = ChainFiles(node.base.settings.directory).genesis.exists()
+        self._answers = SeatAnswers(node.state.projection, node.base.chain.endpoints.current, self._stands)
+
+    def _stands(self) -> bool | None:
+        if self._follower.standstill:
+            return True
+        return None if self._follower.problem or self._follower.judge_away() else False
+
+    def loops(self) -> list[Periodic]:
+        return [Periodic("light client", self._client.sync, SYNC_S, woken_by_registry=True)] if self._client else []
+
+    def protocols(self) -> Mapping[str, Handler]:
+        if not self._has_chain:
+            return dict.fromkeys((TIP_PROTOCOL, CALLS_PROTOCOL), _refuse)
+        return {TIP_PROTOCOL: self._answers.serve_tip, CALLS_PROTOCOL: self._answers.serve_calls}
+
+    async def close(self) -> None:
+        if self._client:
+            await self._client.close()
+
+
+async def _refuse(sender: PeerId, payload: bytes) -> bytes:
+    """No member can spend the calls that this node's operator buys from a provider."""
+    raise Forbidden("this node has no copy of the members' chain")
