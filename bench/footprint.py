@@ -1,28 +1,42 @@
-"""What nodes cost while they do nothing: ``python -m bench.footprint [--dir DIRECTORY] [--seconds 20] [--json]``.
+"""What nodes cost while they do nothing: ``python -m bench.footprint [--dir DIRECTORY] [--seconds 20] [--edge] [--json]``.
 
 Looks at the nodes of a cluster that ``veil dev up`` has started, without touching them. A node is its own processes, without
 containerd and the containers. RSS is what ``ps`` and ``top`` show; it counts a page once for each process that has it. PSS shares
 it out.
+
+With ``--edge`` it founds a cluster of its own, in which a small member runs one replica behind a slow line (tests/uses/edge.py).
+It then counts all bytes on that line and on a founder's, and the small member's memory. That needs root, geth and CometBFT.
 """
 
 import argparse
+import asyncio
 import json
 import os
 import statistics
+import sys
 import time
 from collections.abc import Mapping, Sequence
+from contextlib import redirect_stdout
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import psutil
 
 from veil.dev.layout import Layout
 from veil.dev.status import status_of
 from veil.errors import VeilError
+from veil.runtime.machine.detached import read_record
+
+if TYPE_CHECKING:
+    from tests.uses.edge import EdgeCluster
 
 PROCESSES = ("node", "meshd", "evald", "controllers")
 CARRIER = "veil.services.carrier.process"
+
+SETTLE_S = 60.0
+EDGE_S = 300.0
+"""After SETTLE_S, the traffic is counted for so long. The rarest of the regular messages come that often."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -41,11 +55,11 @@ def processes_of(node: Mapping[str, Any]) -> dict[str, int]:
     return {name: node["pids"][name] for name in PROCESSES if name in node["pids"]}
 
 
-def all_processes_of(node: Mapping[str, Any]) -> dict[str, int]:
+def all_processes_of(node: Mapping[str, Any], views: str = "containerd/veil-views/*/answerer.py") -> dict[str, int]:
     """The same, and the processes that serve containers. They outlive the node, so they are found by their arguments."""
     own = {CARRIER, str(Path(node["directory"], "peer.key"))}
     carriers = [one.pid for one in psutil.process_iter(["cmdline"]) if own <= set(one.info["cmdline"] or ())]
-    programs = {str(path) for path in Path(node["directory"]).glob("containerd/veil-views/*/answerer.py")}
+    programs = {str(path) for path in map(Path.resolve, Path(node["directory"]).glob(views))}
     answering = [one.pid for one in psutil.process_iter(["cmdline"]) if programs & set(one.info["cmdline"] or ())]
     pids = processes_of(node) | {f"answerer-{number}": pid for number, pid in enumerate(answering)}
     return pids | {f"carrier-{number}" if number else "carrier": pid for number, pid in enumerate(carriers)}
@@ -96,6 +110,38 @@ def measure(layout: Layout, period_s: float) -> dict[str, dict[str, Footprint]]:
     return found
 
 
+def measure_edge(cluster: "EdgeCluster", period_s: float) -> dict[str, float]:
+    """Returns the figures of a cluster at rest. The founder has one replica too."""
+    from tests.uses.edge import line_bytes
+
+    directory, operators = cluster.kiosk.machine.node_directory, {"edge": cluster.kiosk, "founder": cluster.city}
+    own = read_record(directory / "node.process")
+    assert own is not None
+    node = {"directory": directory, "pids": {"node": own.pid, **json.loads((directory / "endpoint.json").read_text())["pids"]}}
+    pids = all_processes_of(node, "../containerd/veil-views/*/answerer.py")
+    before, began_s = {name: line_bytes(operator) for name, operator in operators.items()}, time.monotonic()
+    parts = footprints_by_name({"edge": pids}, period_s)["edge"]
+    days = (time.monotonic() - began_s) / 86_400
+    traffic = {f"{name}_mb_per_day": (line_bytes(operator) - before[name]) / 1e6 / days for name, operator in operators.items()}
+    memory = {f"edge_{name}_mib": (part.pss_mb or 0) * 1e6 / 2**20 for name, part in parts.items()}
+    return {name: round(figure) for name, figure in {**traffic, "edge_pss_mib": sum(memory.values()), **memory}.items()}
+
+
+def found_and_measure_edge(period_s: float) -> dict[str, float]:
+    from tests.uses.edge import edge_cluster
+
+    async def prepare(cluster: "EdgeCluster") -> None:
+        await cluster.found()
+        await cluster.admit_kiosk()
+        await cluster.founders.types(cluster.clinic, "5. Use it").ends()
+        await cluster.run_display()
+        await asyncio.sleep(SETTLE_S)
+
+    with redirect_stdout(sys.stderr), edge_cluster() as cluster:
+        asyncio.run(prepare(cluster))
+        return measure_edge(cluster, period_s)
+
+
 def show(found: Mapping[str, Mapping[str, Footprint]]) -> None:
     """The table."""
     print(f"{'':12}{'process':14}{'% of a core':>12}{'RSS MB':>9}{'PSS MB':>9}")
@@ -108,11 +154,17 @@ def show(found: Mapping[str, Mapping[str, Footprint]]) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m bench.footprint", description="What nodes cost while they do nothing.")
     parser.add_argument("--dir", type=Path, default=Path.home() / ".veil/dev", help="the cluster's directory")
-    parser.add_argument("--seconds", type=float, default=20.0, help="for how long processor time is counted")
+    parser.add_argument("--seconds", type=float, help=f"for how long it counts: 20, or {EDGE_S:.0f} with --edge")
+    parser.add_argument("--edge", action="store_true", help="measure a small member, in a cluster of the bench's own")
     parser.add_argument("--json", action="store_true", help="one line: the mean of all nodes")
     arguments = parser.parse_args()
+    if arguments.seconds is None:
+        arguments.seconds = EDGE_S if arguments.edge else 20.0
     if arguments.seconds <= 0:
         parser.error("--seconds: more than 0")
+    if arguments.edge:
+        print(json.dumps(found_and_measure_edge(arguments.seconds), indent=None if arguments.json else 1))
+        return
     try:
         found = measure(Layout(arguments.dir.expanduser().resolve()), arguments.seconds)
     except VeilError as error:

@@ -18,6 +18,8 @@ Place = Literal["open", "ipv6", "firewall", "home", "cloud"]
 PRIVATE = ("192.168.1.2", "fd00::2")
 """Of each machine behind a router."""
 
+_ROUTER = ("192.168.1.1", "fd00::1")
+
 FORWARDED_PORT = 4001
 
 _INTERNET = ("203.0.113.254", "2001:db8::ffff")
@@ -50,11 +52,11 @@ class NatWires:
             router, outside = self._machine(f"{place}-router{len(self._made)}"), self._public()
             self._routers[name] = router
             self._connect(self._internet, router, *outside)
-            self._hub(router, "192.168.1.1/24", "fd00::1/64")
+            self._hub(router, f"{_ROUTER[0]}/24", f"{_ROUTER[1]}/64")
             self._inside(router, "sysctl", "-qw", "net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1")
             for tables in ("iptables", "ip6tables"):
                 self._inside(router, tables, "-w", "-t", "nat", "-A", "POSTROUTING", "-o", "wire", "-j", "MASQUERADE")
-            self._connect(router, name, *PRIVATE, gateways=("192.168.1.1", "fd00::1"))
+            self._connect(router, name, *PRIVATE, gateways=_ROUTER)
             if place == "home":
                 return Wire(name, PRIVATE[0])
             forwarded = ("-i", "wire", "-p", "tcp", "--dport", str(FORWARDED_PORT), "-j", "DNAT", "--to-destination", PRIVATE[0])
@@ -74,6 +76,10 @@ class NatWires:
         router = self._routers[wire.namespace]
         self._inside(router, "ip", "address", "flush", "dev", "wire", "scope", "global")
         self._address(router, "203.0.113.200", "2001:db8::200", _INTERNET)
+
+    def router_of(self, wire: Wire) -> Wire:
+        """Returns the router of this machine. Its link `wire` leads to the internet, and its bridge `hub` to the machine."""
+        return Wire(self._routers[wire.namespace], _ROUTER[0])
 
     def close(self) -> None:
         for name in self._made:

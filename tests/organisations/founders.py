@@ -70,8 +70,8 @@ class Founders:
             own["VEIL_CAPACITY_DISK_GIB"] = "4"  # or a machine with a containerd of its own sets half of the host's disk aside
             one.environment = {**one.environment, **own, "VEIL_CHAIN_PROGRAMS": os.environ.get("VEIL_CHAIN_PROGRAMS", "")}
 
-    def types(self, one: Operator, heading: str, answers: str = "", **known: str) -> Terminal:
-        (block,) = (block for block in blocks(PAGE) if block.typed and block.heading.startswith(heading))
+    def types(self, one: Operator, heading: str, answers: str = "", *, page: str = PAGE, **known: str) -> Terminal:
+        (block,) = (block for block in blocks(page) if block.typed and block.heading.startswith(heading))
         (keyboard, line), screen = pty.openpty(), one.home / f"screen-{len(self.terminals)}"
         screen.write_text(f"{one.name}$ {block.text.splitlines()[-1]}\n")
         with screen.open("ab") as out:
@@ -82,8 +82,8 @@ class Founders:
         self.terminals.append(Terminal(process, keyboard, screen))
         return self.terminals[-1]
 
-    async def invites(self, one: Operator, name: str, heading: str = "2. Invite") -> str:
-        return re.findall(r"^veil join (\w+)$", await self.types(one, heading, NAME=name).ends(), re.M)[0]
+    async def invites(self, one: Operator, name: str, heading: str = "2. Invite", page: str = PAGE) -> str:
+        return re.findall(r"^veil join (\w+)$", await self.types(one, heading, page=page, NAME=name).ends(), re.M)[0]
 
     async def admit(self, joining: Terminal, name: str, *approvers: Operator) -> None:
         """The telephone call."""
