@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 
 from veil.manifest import backups
 from veil.manifest.kubernetes import autoscaling, cronjobs, statefulsets
+from veil.manifest.kubernetes.jobs import EVERY_NODE
 from veil.manifest.kubernetes.pod_owners import ANNOTATED, CHOSEN_RULES, TOGETHER, as_annotation
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.runtime_class import class_of
@@ -22,7 +23,7 @@ from veil.types import ALIAS, Obj, metadata_of
 
 PREFIX = "veil.dev/"
 
-_OF_USERS = (*ANNOTATED, CHOSEN_RULES, TOGETHER, *backups.ANNOTATIONS)
+_OF_USERS = (*ANNOTATED, CHOSEN_RULES, TOGETHER, EVERY_NODE, *backups.ANNOTATIONS)
 
 _STORED = f"{PREFIX}template-generation"
 """The API puts this annotation on each write of a Workload that exists, and takes it off a new one."""
@@ -111,6 +112,8 @@ def _is_so_anyway(obj: Obj, name: str, value: object) -> bool:
     """True if the object also says the same where it has an effect."""
     if name == CHOSEN_RULES:
         return bool(_workload(obj)) and _part(obj, "metadata", "annotations").get(name) == value
+    if name == EVERY_NODE:
+        return value == as_annotation(bool(_part(_workload(obj), "spec").get("everyNode")))
     if name not in ANNOTATED:
         return any(_part(claim, "metadata", "annotations").get(name) == value for claim in _claim_templates(obj))
     spec, (*above, field) = _part(_workload(obj), "spec"), ANNOTATED[name][0]
@@ -123,6 +126,8 @@ def _is_so_anyway(obj: Obj, name: str, value: object) -> bool:
 def _way_out(obj: Obj, name: str) -> str:
     if name == CHOSEN_RULES:
         return "it belongs in the metadata of the Deployment, StatefulSet, DaemonSet, Job, CronJob or Pod itself"
+    if name == EVERY_NODE:
+        return "it belongs in the metadata of a Job or a jobTemplate; otherwise write a DaemonSet, or a Workload with everyNode"
     if name in backups.ANNOTATIONS:
         return f"it belongs on a {CLAIM}, or on an entry of a StatefulSet's {statefulsets.TEMPLATES}"
     if name == f"{PREFIX}network" and _part(_workload(obj), "spec", "template").get("hostNetwork"):

@@ -187,9 +187,9 @@ class Duties:
         if caught_up:
             placement.end_outlived()
             placement.end_unlisted()
-        bindings = placement.bindings()
+        bindings, repeats = placement.bindings(), placement.settle_repeats()
         desired = desired_instances(
-            bindings,
+            [binding for binding in bindings if binding.key not in repeats],
             state.projection,
             caught_up=caught_up,
             permit=placement.permit,

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from veil.errors import FieldError, ManifestInvalid, MeshUnavailable
+from veil.manifest.ending import is_to_end
 from veil.manifest.envelope_room import require_released_room, require_room_for_alias, require_room_for_rules, rules_gained
 from veil.manifest.kubernetes.once import is_once
 from veil.manifest.values import organisations
@@ -57,6 +58,9 @@ class Enveloping:
             self._require(compatibility.SINGLE_RUNS, "once")
         if gained := rules_gained(obj, live):
             self._require(compatibility.PLACEMENT_RULES, " and ".join(gained))
+        work = wanted.spec["workload"]["spec"] if parts.kind == "CronJob" else wanted.spec
+        if work.get("everyNode") and is_to_end(work):
+            self._require(compatibility.EVERY_NODE_WORK, "everyNode for work that ends")
         if "uplink" in (wanted.spec.get("template") or ()):
             self._require(compatibility.UPLINKS, "uplink")
         if self._projection.names.fingerprint(namespace_id(parts.namespace)):

@@ -388,6 +388,11 @@ class Core:
 
     def status_changed(self, key: ReplicaKey, status: InstanceStatus) -> None:
         """Records the agent's status of a replica."""
+        if status.phase == "Succeeded" and (binding := self.holdings.get(key)) is not None:
+            try:
+                self.candidate.finished.note_success(binding)
+            except StorageUnavailable as error:
+                log.warning("a replica's success is not in the journal: %s", error.message)
         self.renewals.status_changed(key, status)
         if key not in self.renewals.notices:  # a successor in its place would escape the deadline
             self.candidate.vacancies.status_changed(key, status)

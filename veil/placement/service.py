@@ -64,6 +64,7 @@ from veil.placement.rules.ranking import shard_of
 from veil.placement.settings import PlacementSettings
 from veil.placement.status.batches import StatusBatches
 from veil.placement.winner.fencing import Permit
+from veil.placement.winner.finished_work import ALREADY_DONE
 from veil.store.journal import Binding
 from veil.store.transcripts import Transcripts
 from veil.types import Clock, ClusterId, Digest, Figures, NamespaceId, ObjectId, PeerId, Random, ReplicaKey, Shard
@@ -266,6 +267,14 @@ class PlacementService:
         for callback in self._status_callbacks:
             callback()
         self._note_activity()
+
+    def settle_repeats(self) -> set[ReplicaKey]:
+        """Returns the replicas whose work this node has done already, and reports them as succeeded. The agent gets none."""
+        repeats = [binding for binding in self.bindings() if self._core.candidate.finished.is_repeat(binding)]
+        for binding in repeats:
+            if binding.state == "bound" and self.status_of(binding.key) is None:
+                self.status_changed(binding.key, ALREADY_DONE)
+        return {binding.key for binding in repeats}
 
     def set_details(self, details: Callable[[ReplicaKey], StatusDetails]) -> None:
         """Sets the source of the details in status records for home nodes."""

@@ -6,7 +6,7 @@ is shown as it is; among several, the one that keeps the most replicas back is s
 
 from collections import Counter
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Any
 
@@ -86,6 +86,8 @@ def workload_status(workload: Obj, instances: list[Obj], now: str) -> dict[str, 
     if desired.ends:
         found = tally(workload, instances)
         verdicts |= (_over(found) if desired.is_over and found.wanted else {}) | _of_work(found)
+        if desired.every_node and not desired.is_over:  # only the home node knows whether a further node lacks a replica
+            verdicts["Complete"] = replace(verdicts["Complete"], true=False, reason=NOT_ENDED)
         counts = {"active": found.active, "succeeded": found.succeeded, "failed": found.failed}
         if stopping := sum(seen.phase == TERMINATING or (desired.is_over and not seen.has_ended) for _, seen in observed):
             counts["terminating"] = stopping

@@ -80,6 +80,7 @@ CHECKPOINTS = ReleaseFeature((0, 9, 0))  # an invitation and its six words name 
 DISRUPTION_BUDGETS = ReleaseFeature((0, 9, 0))  # a node reads budgets, and gives draining nodes their turns
 OBJECT_UPDATES = ReleaseFeature((0, 9, 0))  # a changed ConfigMap or Secret reaches the nodes that hold its replicas
 ENDORSEMENTS = ReleaseFeature((0, 9, 0))  # a claim to a replica needs the committee's signatures
+EVERY_NODE_WORK = ReleaseFeature((0, 9, 0))  # work that ends runs once on each node
 EPHEMERAL_CONTAINERS = ReleaseFeature((0, 9, 0))  # a host adds a container to a running replica
 ORGANISATION_LABELS = ReleaseFeature((0, 9, 0))  # each node has its organisation as a label
 POD_RULES = ReleaseFeature((0, 9, 0))  # a template has Kubernetes' names, variables and shared namespaces

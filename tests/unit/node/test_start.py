@@ -80,6 +80,15 @@ async def test_the_log_hides_the_figures_of_what_the_agent_is_to_run(monkeypatch
     assert made.figures.without("a limit of 3145728 bytes") == "a limit of … bytes"
 
 
+async def test_the_agent_gets_no_replica_whose_work_the_node_has_done(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(duties, "desired_instances", to_desired := Mock(return_value={}))
+    parts, new, repeat = MagicMock(), Mock(), Mock()
+    parts.base.identity.peer_id = bytes(38)
+    parts.work.placement.bindings.return_value, parts.work.placement.settle_repeats.return_value = [new, repeat], {repeat.key}
+    await Duties(parts)._sync_agent()
+    assert to_desired.call_args.args[0] == [new]
+
+
 @pytest.mark.long(in_ci=True)
 def test_a_node_imports_the_chain_first_and_so_keeps_its_recursion_limit() -> None:
     """With the limit that eth_account sets, a deeply nested request would end the process (:mod:`veil.chain`)."""

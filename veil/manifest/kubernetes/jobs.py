@@ -6,6 +6,7 @@ Each completion is an Instance of its own, which keeps its number through its tr
 
 from collections.abc import Iterable, Iterator
 
+from veil.kube_rules.selectors import dig
 from veil.manifest import schemas
 from veil.manifest.ending import ended, is_to_end
 from veil.manifest.fates.fields import ignored_in
@@ -17,9 +18,13 @@ from veil.manifest.pod_labels import JOB_NAME
 from veil.manifest.schemas import DEFAULT_STRATEGY, Schema
 from veil.manifest.values.located import Path
 from veil.types import Obj, rfc3339
+from veil.wire.objects import REPLICAS_MAX
 
 BATCH_VERSION = "batch/v1"
 KIND = "Job"
+
+EVERY_NODE = "veil.dev/every-node"
+"""A Job has a Workload's ``everyNode`` as this annotation."""
 
 BACKOFF_LIMIT_DEFAULT = 6
 """This is Kubernetes' default."""
@@ -55,7 +60,17 @@ def is_job(spec: Obj) -> bool:
 
 def workload_of(job: Obj) -> Obj:
     """Returns the Workload that a Job stands for."""
-    return OWNER.workload_of(job, _ours)
+    notes = dig(job, ["metadata", "annotations"])
+    if not isinstance(notes, dict) or notes.get(EVERY_NODE, "false") in ("false", False) or not isinstance(job.get("spec"), dict):
+        return OWNER.workload_of(job, _ours)
+    others = {name: note for name, note in notes.items() if name != EVERY_NODE}
+    spec = {
+        "completions": 1,
+        "parallelism": REPLICAS_MAX,
+        **job["spec"],
+        "everyNode": notes[EVERY_NODE] == "true" or notes[EVERY_NODE],
+    }
+    return OWNER.workload_of({**job, "metadata": {**job["metadata"], "annotations": others}, "spec": spec}, _ours)
 
 
 def _ours(spec: Obj) -> None:
@@ -82,7 +97,8 @@ def job_of(workload: Obj, succeeded: Iterable[int] = ()) -> Obj:
         if spec.get("strategy") == DEFAULT_STRATEGY:
             del spec["strategy"]
         spec["completions"] = spec.pop("replicas", 1)
-        spec["parallelism"] = spec.get("parallelism", spec["completions"])
+        at_once = REPLICAS_MAX if spec.pop("everyNode", False) else spec["completions"]
+        spec["parallelism"] = spec.get("parallelism", at_once)
         spec["suspend"] = spec.pop("paused", False)
         pod = spec["template"]["spec"] if "template" in spec else {}
         spec["backoffLimit"] = pod.pop("backoffLimit", None)
@@ -90,6 +106,8 @@ def job_of(workload: Obj, succeeded: Iterable[int] = ()) -> Obj:
         spec["selector"] = {"matchLabels": {JOB_NAME: workload["metadata"]["name"]}}
 
     shown = OWNER.shown(workload, change)
+    if (workload.get("spec") or {}).get("everyNode"):
+        shown["metadata"]["annotations"] = {**shown["metadata"].get("annotations", {}), EVERY_NODE: "true"}
     return shown | ({"status": status_of(workload, succeeded)} if "status" in workload else {})
 
 
@@ -171,6 +189,8 @@ def written_at(path: Path) -> Path:
     match path:
         case ("spec", "replicas"):
             return ("spec", "completions")
+        case ("spec", "everyNode"):
+            return ("metadata", "annotations", EVERY_NODE)
         case ("spec", "paused"):
             return ("spec", "suspend")
         case ("spec", "template", name, *rest) if name in OF_TEMPLATE:

@@ -130,8 +130,6 @@ def _everywhere(spec: dict[str, Any]) -> Iterator[Broken]:
             yield ("spec", name), "is for replicas that are known by their number: set ordered, or remove it"
     if spec.get("everyNode") and spec.get("placement", {}).get("antiAffinity"):
         yield ("spec", "placement", "antiAffinity"), "everyNode already implies it: remove it"
-    if spec.get("everyNode") and ends(spec["template"]):
-        yield ("spec", "everyNode"), "is for workloads that run forever: remove it, or set the template's restartPolicy to Always"
 
 
 def _bare(spec: dict[str, Any]) -> Iterator[Broken]:

@@ -67,6 +67,7 @@ def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
     )
     writer = _writer(base, state, keys, work, channel)
     claims = ClaimWriter(writer, store=store, projection=projection, contents=state.contents, mesh=mesh, acting=acting)
+    replica_counts = ReplicaCounts(store, state.view, acts=acting.acts_on, apply=writer.apply)
     return Upkeep(
         channel=channel,
         writer=writer,
@@ -95,7 +96,9 @@ def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
             acting=acting,
             annotate=writer.annotate,
         ),
-        endings=Endings(store, base.clock, acts=acting.acts_on, apply=writer.apply, delete=writer.delete),
+        endings=Endings(
+            store, base.clock, acts=acting.acts_on, apply=writer.apply, delete=writer.delete, is_counted=replica_counts.is_counted
+        ),
         claims=claims,
         claim_places=ClaimPlaces(
             store,
@@ -106,7 +109,7 @@ def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
             is_down=lambda place: node_at(mesh, place) is None,
         ),
         claim_endings=ClaimEndings(store, projection, claims, acts=acting.acts),
-        replica_counts=ReplicaCounts(store, state.view, acts=acting.acts_on, apply=writer.apply),
+        replica_counts=replica_counts,
         membership=_membership(base, state, keys, work, circles),
     )
 

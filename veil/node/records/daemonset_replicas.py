@@ -4,6 +4,9 @@ The first home node that is alive counts the nodes that may run one and writes t
 to the rest: at most one replica is on a node. A node that runs one counts also when it takes nothing new any more, or a node that
 joins would be left without a replica. A site that has the workload's datasets counts also before it has approved the owner, so
 that a replica waits for it and says why.
+
+Work that ends waits for every site. So its number includes nodes that are down or cordoned, and only grows while its template
+stays: a site whose rules have an error for a minute must not complete the work by its absence.
 """
 
 from collections.abc import Awaitable, Callable
@@ -13,7 +16,7 @@ from veil.node.instances.replicas import instances_of
 from veil.node.records.batch import reconcile_each
 from veil.objects.canonical import Admitted
 from veil.placement.ports import ClusterView
-from veil.placement.rules.eligibility import find_workload, selected_nodes
+from veil.placement.rules.eligibility import find_workload, selected_members, selected_nodes
 from veil.rollout.instance import desired_of, observed_of
 from veil.store.names import object_of
 from veil.store.objects import ObjectStore
@@ -42,19 +45,26 @@ class ReplicaCounts:
         workloads = [obj for obj in self._store.list("Workload") if obj["spec"].get("everyNode") and self._acts(obj)]
         await reconcile_each(workloads, self._reconcile, for_what="how many nodes should run it")
 
+    def is_counted(self, workload: Obj) -> bool:
+        """True unless the number of the workload's replicas has yet to follow its nodes."""
+        spec = workload["spec"]
+        return not spec.get("everyNode") or (not _is_new_work(workload) and self._count(workload) == spec["replicas"])
+
     async def _reconcile(self, workload: Obj) -> None:
-        count = self._count(workload)
-        if count not in (None, workload["spec"]["replicas"]):
+        if desired_of(workload).is_over or self.is_counted(workload):
+            return
+        if (count := self._count(workload)) is not None:
             await self._apply(Admitted.of({**workload, "spec": {**workload["spec"], "replicas": count}}), workload)
 
     def _count(self, workload: Obj) -> int | None:
         """Returns the number of replicas; None while the chain has no such workload here."""
         on_chain = find_workload(self._view, object_of(workload))
-        return (
-            None
-            if on_chain is None
-            else min(REPLICAS_MAX, len(selected_nodes(self._view, on_chain.envelope) | self._holders(workload)))
-        )
+        if on_chain is None:
+            return None
+        if not desired_of(workload).ends:
+            return min(REPLICAS_MAX, len(selected_nodes(self._view, on_chain.envelope) | self._holders(workload)))
+        least: int = 1 if _is_new_work(workload) else workload["spec"]["replicas"]
+        return min(REPLICAS_MAX, max(least, len(selected_members(self._view, on_chain.envelope) | self._holders(workload))))
 
     def _holders(self, workload: Obj) -> set[PeerId]:
         """Returns the members that run a replica of the present template."""
@@ -68,3 +78,9 @@ class ReplicaCounts:
             if peer and observed_of(instance).generation == generation:
                 holders.add(parse_peer_id(peer))
         return holders & members
+
+
+def _is_new_work(workload: Obj) -> bool:
+    """True if work that ends has its number from its author or an earlier template: nothing was written since its template."""
+    desired = desired_of(workload)
+    return desired.ends and desired.generation == workload["metadata"]["generation"]

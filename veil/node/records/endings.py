@@ -18,14 +18,17 @@ from veil.objects.metadata.finalizers import finalizers_of
 from veil.rollout.instance import desired_of
 from veil.rollout.runs import LABEL_CRONJOB, run_name, run_of
 from veil.rollout.trial_limits import TRIAL_LIFE_MAX_S
-from veil.rollout.work import result
+from veil.rollout.work import ALL_SUCCEEDED, result
 from veil.store.names import object_of
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj, metadata_of
 
 
 class Endings:
-    """Writes the records. ``acts`` is true for a workload in this node's charge; ``apply`` and ``delete`` are the writer's."""
+    """Writes the records. ``acts`` is true for a workload in this node's charge; ``apply`` and ``delete`` are the writer's.
+
+    ``is_counted`` is false for work on every node that may need more replicas. That has not succeeded yet.
+    """
 
     def __init__(
         self,
@@ -35,7 +38,9 @@ class Endings:
         acts: Callable[[Obj], bool],
         apply: Callable[[Admitted, Obj | None], Awaitable[Obj]],
         delete: Callable[[Obj], Awaitable[bool]],
+        is_counted: Callable[[Obj], bool] = lambda workload: True,
     ) -> None:
+        self._is_counted = is_counted
         self._store = store
         self._clock = clock
         self._acts = acts
@@ -80,7 +85,7 @@ class Endings:
             return  # its end completes its deletion
         desired, record, now_s = desired_of(workload), ended(workload), int(self._clock.now_s())
         if record is None or not desired.is_over:
-            if reason := result(workload, instances):
+            if (reason := result(workload, instances)) and (reason != ALL_SUCCEEDED or self._is_counted(workload)):
                 await self._record(workload, WorkOutcome(desired.generation, desired.replicas, reason, now_s))
             return
         ttl_s = workload["spec"].get("ttlSecondsAfterFinished")

@@ -44,6 +44,8 @@ def obstacle(pool: Shape, task: Shape) -> str:
     if absent := unmet_need(pool.spec["template"], task.spec["template"]):
         return f"the pool lacks {absent}"
     wanted, given = task.spec["placement"], pool.spec["placement"]
+    if task.spec.get("everyNode"):
+        return "it runs on every node"
     if task.spec.get("together") or wanted.get("apart") or wanted.get("antiAffinity"):
         return "a pool keeps no pods together or apart"
     for name, value in wanted.items():

@@ -557,8 +557,9 @@ class Coordinator:
         """Returns the node of each replica that has one or is about to, for a workload that keeps its replicas apart."""
         if not workload.envelope.apart and not workload.envelope.steering.every_node:
             return {}
+        ends = () if workload.envelope.steering.every_node else ("Succeeded", "Failed")  # there, a node has had its replica
         waiting = [*self._appends_of(shard_of(workload.object_id)).waiting, *self._signatures.waiting]
-        running = (lease for lease in self.leases.all().values() if lease.status.phase not in ("Succeeded", "Failed"))
+        running = (lease for lease in self.leases.all().values() if lease.status.phase not in ends)
         leaves = [*(lease.bound.leaf for lease in running), *(pending.accepted.leaf for pending in waiting)]
         own = (leaf for leaf in leaves if (leaf.object_id, leaf.generation) == (workload.object_id, workload.generation))
         held = {

@@ -72,9 +72,10 @@ def next_run_of(workload: AnchoredWorkload) -> ObjectId | None:
 
 
 def has_more_to_run(envelope: Envelope) -> bool:
-    """True if the workload is a Job whose replicas run one after the other, and that has not ended."""
+    """True if the workload is a Job whose replicas run one after the other on any node, and that has not ended."""
     steering = envelope.steering
-    return bool(steering.parallelism) and envelope.replicas > (steering.parallelism or 0) and steering.ended is None
+    is_open = steering.ended is None and not steering.every_node
+    return is_open and bool(steering.parallelism) and envelope.replicas > (steering.parallelism or 0)
 
 
 def is_left_to(view: ClusterView, place: Bound, heir: ObjectId) -> bool:

@@ -114,12 +114,28 @@ def selected_nodes(view: ClusterView, envelope: Envelope, *, of_any_organisation
 
     def select() -> Iterator[PeerId]:
         active = (row for row in rows if row.proven and row.status == ACTIVE and row.down_incarnation is None)
-        fitting = (row for row in active if labels.items() <= row.labels.items() and row.taints.items() <= tolerations.items())
-        matching = (row for row in fitting if matches(envelope.node_affinity, row.labels) and None not in _offers(row, envelope))
-        return (row.peer for row in matching if is_among(row, organisations) and (not envelope.vouched_labels or is_vouched(row)))
+        return (row.peer for row in active if _is_selected(row, envelope, organisations))
 
     criteria = (organisations, labels, tolerations, envelope.node_affinity, envelope.datasets, envelope.vouched_labels)
     return set(rows.derived(("selected", repr(criteria)), lambda: frozenset(select())))
+
+
+def selected_members(view: ClusterView, envelope: Envelope) -> set[PeerId]:
+    """Returns :func:`selected_nodes`, and the members that would be among them if they were not cordoned or down."""
+    organisations = organisations_for(view, envelope)
+    members = (row for row in view.nodes() if row.proven and row.status in (ACTIVE, "Cordoned"))
+    return {row.peer for row in members if _is_selected(row, envelope, organisations)}
+
+
+def _is_selected(row: NodeRow, envelope: Envelope, organisations: Collection[bytes]) -> bool:
+    return (
+        envelope.selected_labels.items() <= row.labels.items()
+        and row.taints.items() <= envelope.tolerations.items()
+        and matches(envelope.node_affinity, row.labels)
+        and None not in _offers(row, envelope)
+        and is_among(row, organisations)
+        and (not envelope.vouched_labels or is_vouched(row))
+    )
 
 
 def is_vouched(row: NodeRow) -> bool:

@@ -36,6 +36,7 @@ from veil.placement.rules.policies import NEVER, CandidateState, forbids, score
 from veil.placement.rules.ranking import shard_of
 from veil.placement.rules.rooms import Room, Rooms
 from veil.placement.settings import ROUNDS_HELD_MAX
+from veil.placement.winner.finished_work import FinishedWork
 from veil.placement.winner.holdings import Holdings
 from veil.placement.winner.holds import Holds
 from veil.placement.winner.marks import OwnMarks
@@ -121,6 +122,7 @@ class Candidate:
         self._counters = counters
         self.holds = Holds(local, holdings)
         self.lives = EnteredLives(local.view, counters)
+        self.finished = FinishedWork(local.view, counters)
         self._recent = RecentOffers(local)
         self._rules = OwnRules(local)
         self._rounds = BoundedDict[RoundId, _Commitment](ROUNDS_HELD_MAX)
@@ -256,7 +258,8 @@ class Candidate:
             since_last_s=self._since_last_s(workload.owner),
             holds_same=any(
                 (binding.object_id, binding.generation) == (workload.object_id, workload.generation) for binding in held
-            ),
+            )
+            or (workload.envelope.steering.once and self.finished.has(workload)),  # the committee still counts that replica
             held_of_owner=sum(replicas[object_id] for object_id in owned),
             owner=workload.owner,
             closed=room.closed or self._is_kept_off(workload.object_id) or not self.local.traits.accepts(workload.object_id),

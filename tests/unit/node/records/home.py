@@ -44,6 +44,7 @@ from veil.wire.steering import place_of
 
 YOU = Caller(name="you")
 _PATHS = {"StatefulSet": "/apis/apps/v1", "Deployment": "/apis/apps/v1", KIND: "/api/v1"}
+_PATHS |= dict.fromkeys(("Job", "CronJob"), "/apis/batch/v1")
 
 
 def _pods(name: str, **pod: Any) -> Obj:

@@ -227,7 +227,7 @@ class Cluster:
             await member.stop()
             await self.network.mesh(member.peer).close()
 
-    async def apply(self, name, replicas, *, figures=SMALL, confidential=False, homes=(), places=()):
+    async def apply(self, name, replicas, *, figures=SMALL, confidential=False, homes=(), places=(), steering=None):
         """What admission does: blobs on every node, the demand, then the workload."""
         workload = Workload(name, replicas, figures, self.peers, 2, confidential=confidential, homes=homes)
         if self.encoding is not None and self.encoding.demands == "pads":
@@ -244,7 +244,8 @@ class Cluster:
             namespace="team",
             name=name,
             uid=bytes(16),
-            steering=Steering(places=places),
+            steering=steering or Steering(places=places),
+            anti_affinity=bool(steering and steering.every_node),
             replicas=replicas,
             policy="BinPack",
             body=workload.body,

@@ -1,0 +1,51 @@
+"""Remembers the work for every node that has succeeded on this one.
+
+While a node is away, another may get the number of its finished replica, and the node then gets a free number. That replica
+counts as done without a second run. Only the node has to remember this, so it holds under any coordinator.
+"""
+
+from veil.placement.log.leaves import leaf_of
+from veil.placement.ports import ClusterView, CounterTable
+from veil.placement.rules.eligibility import AnchoredWorkload, find_workload
+from veil.store.journal import Binding
+from veil.wire.placement.rounds import InstanceStatus
+
+FINISHED = "finished:"
+
+ALREADY_DONE = InstanceStatus(phase="Succeeded", reason="Completed", message="it has already succeeded on this node")
+
+
+class FinishedWork:
+    """Keeps in the journal which round's replica of a template has succeeded here. Its methods raise StorageUnavailable."""
+
+    def __init__(self, view: ClusterView, counters: CounterTable) -> None:
+        self._view = view
+        self._counters = counters
+
+    def has(self, workload: AnchoredWorkload) -> bool:
+        """True if the workload is for every node, and its present template has succeeded here."""
+        return bool(self._first_round(workload, workload.generation))
+
+    def note_success(self, binding: Binding) -> None:
+        """Notes the first success of a template that is for every node."""
+        workload = find_workload(self._view, binding.object_id)
+        if workload is not None and workload.envelope.steering.every_node and not self._first_round(workload, binding.generation):
+            self._counters.raise_to(_counter_name(workload, binding.generation), _round_number(binding))
+
+    def is_repeat(self, binding: Binding) -> bool:
+        """True if another replica of the binding's template has succeeded here."""
+        workload = find_workload(self._view, binding.object_id)
+        first = self._first_round(workload, binding.generation) if workload is not None else 0
+        return bool(first) and first != _round_number(binding)
+
+    def _first_round(self, workload: AnchoredWorkload, generation: int) -> int:
+        return self._counters.value(_counter_name(workload, generation)) if workload.envelope.steering.every_node else 0
+
+
+def _counter_name(workload: AnchoredWorkload, generation: int) -> str:
+    return f"{FINISHED}{workload.object_id.hex()}/{workload.envelope.uid.hex()}/{generation}"
+
+
+def _round_number(binding: Binding) -> int:
+    """Returns a positive number that tells the binding's round from others, and fits a counter."""
+    return int.from_bytes(leaf_of(binding.leaf).round[:7]) + 1
