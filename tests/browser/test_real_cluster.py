@@ -127,7 +127,7 @@ async def test_a_program_reads_a_dataset_once_it_is_approved(site: None, cluster
     (tmp_path / "count.yaml").write_text(json.dumps(count))
     cluster.veil("apply", "-f", str(tmp_path / "count.yaml"))
     await expect(page.get_by_role("link", name="Dataset heart has 1 program")).to_be_visible()
-    for asked in ("the image's own", "cat /data/rows"):  # the node sees the template only after it has accepted the image
+    for asked in ("not known yet", "cat /data/rows"):  # the node sees the template only after it has accepted the image
         await visit(page, "datasets", asked)
         await confirm(page, "Approve")
     await until(lambda: "41 patients" in cluster.veil("logs", "workload/count", check=False).stdout)

@@ -67,7 +67,12 @@ class DatasetGuard:
         if plan.network is None or not datasets or len(datasets) != len(found):
             return plan
         workloads = frozenset.intersection(*(one.workloads_in(plan.network.namespace) for one in datasets))
-        reach = SiteLimit(tuple(sorted(workloads)), all(Permission.INCOMING in one.allow for one in datasets))
+        databases = frozenset.intersection(*(one.databases for one in datasets))
+        reach = SiteLimit(
+            workloads=tuple(sorted(workloads)),
+            incoming=all(Permission.INCOMING in one.allow for one in datasets),
+            databases=tuple((str(host), port) for host, port in sorted(databases)),
+        )
         return replace(plan, network=replace(plan.network, reach=reach))
 
     async def prepare(self, key: ReplicaKey, plan: InstancePlan) -> None:
@@ -231,5 +236,6 @@ def _granted(asked: _Asked) -> frozenset[str]:
             *(one.value for one in _HELD_OPEN if all(one in dataset.allow for dataset in datasets)),
             *([Permission.INCOMING.value] if reach.incoming else []),
             *(f"connections to {workload}" for workload in reach.workloads),
+            *(f"connections to {host}:{port}" for host, port in reach.databases),
         )
     )

@@ -12,6 +12,7 @@ from veil.datasets.record import DatasetRecord, RecordEntry, RecordEvent
 from veil.datasets.rules import Permission
 from veil.durable import locked, replace_file
 from veil.errors import ConfigInvalid
+from veil.wire.released import sentences
 
 APPROVALS = "approvals.json"
 
@@ -44,6 +45,12 @@ class WaitingProgram(msgspec.Struct, frozen=True, kw_only=True):
     at_s: float
     is_of_image: bool | None = None
     """True if the node has judged the image alone, before it had the template. 0.8.0 did not store this."""
+
+    @property
+    def lacks_template(self) -> bool:
+        """True if the node knows nothing of the program but its image."""
+        is_of_image = sentences.is_of_image(self.why) if self.is_of_image is None else self.is_of_image
+        return is_of_image and not self.program.changes
 
 
 def command_words(changes: Changes) -> str:

@@ -6,7 +6,6 @@ from dataclasses import dataclass
 from veil.datasets.approvals import Approval, WaitingProgram
 from veil.datasets.programs import DatasetProgram, closed_changes
 from veil.datasets.rules import Dataset
-from veil.wire.released import sentences
 
 OWNER_REFUSED = "this site has not approved the namespace's owner"
 IMAGE_REFUSED = "this site has not approved this image"
@@ -44,8 +43,7 @@ class DatasetTerms:
     def still_waits(self, waiting: WaitingProgram) -> bool:
         """True if the rules of now would refuse the program again."""
         program = waiting.program
-        is_of_image = sentences.is_of_image(waiting.why) if waiting.is_of_image is None else waiting.is_of_image
-        if is_of_image and not program.changes:
+        if waiting.lacks_template:
             return not self.knows_image(program.digests)
         return bool(self.objection(program))
 

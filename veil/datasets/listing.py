@@ -1,12 +1,13 @@
 """Shows a dataset to its operator, as JSON and as lines. Pure."""
 
-import json
+import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from veil.datasets.approvals import Approval, WaitingProgram, command_words
+from veil.datasets.approvals import Approval, WaitingProgram
 from veil.datasets.judging import DatasetTerms
 from veil.datasets.programs import DatasetProgram
+from veil.datasets.readable import readable
 from veil.output.printable import printable
 from veil.types import rfc3339
 
@@ -23,7 +24,7 @@ def listed(terms: DatasetTerms, waiting: Iterable[WaitingProgram], problem: str)
         "owners": sorted(dataset.owners),
         "images": sorted(dataset.images),
         "signers": [signer.words for signer in dataset.signers],
-        "connectTo": sorted(dataset.connect_to),
+        "connectTo": dataset.destinations,
         "allow": sorted(one.value for one in dataset.allow),
         "variables": sorted(dataset.variables),
         "approvals": [approval_fields(one) for one in terms.approvals],
@@ -39,11 +40,12 @@ def approval_fields(approval: Approval) -> dict[str, Any]:
 
 def _waiting_fields(one: WaitingProgram) -> dict[str, Any]:
     asked = {"workload": one.workload, "owners": list(one.owners), "why": one.why, "time": rfc3339(one.at_s)}
-    return {**_program_fields(one.program), **asked}
+    return {**_program_fields(one.program, is_of_image=one.lacks_template), **asked}
 
 
-def _program_fields(program: DatasetProgram) -> dict[str, Any]:
-    return {"id": program.id, "image": program.image, "digest": program.digest, "sets": program.changes}
+def _program_fields(program: DatasetProgram, *, is_of_image: bool = False) -> dict[str, Any]:
+    texts = [{"label": label, "text": text} for label, text in readable(program.changes, is_of_image=is_of_image) if text]
+    return {"id": program.id, "image": program.image, "digest": program.digest, "sets": program.changes, "readable": texts}
 
 
 def listing_lines(shown: Mapping[str, Any]) -> list[str]:
@@ -72,9 +74,17 @@ def listing_lines(shown: Mapping[str, Any]) -> list[str]:
 
 def _program_lines(one: Mapping[str, Any]) -> Iterator[str]:
     if "image" in one:
-        said = {"Image": one["image"], "Digest": one["digest"], "Command": command_words(one["sets"]) or "the image's own"}
-        sets = {f"Sets {name}": json.dumps(what, ensure_ascii=False) for name, what in one["sets"].items()}
-        yield from _fields(said | sets, "    ")
+        yield from _fields({"Image": one["image"], "Digest": one["digest"]}, "    ")
+        for part in one["readable"]:
+            yield from _text_lines(part["label"], part["text"])
+
+
+def _text_lines(label: str, text: str) -> list[str]:
+    """A bar begins each of several lines. One also ends after a carriage return, where it ends for Python's comments too."""
+    lines = re.split(r"\n|(?<=\r)(?!\n)", text.removesuffix("\n"))
+    if len(lines) == 1:
+        return _fields({label: lines[0]}, "    ")
+    return [f"    {label}:", *(f"      | {line.expandtabs()}" for line in lines)]
 
 
 def _fields(fields: Mapping[str, str], indent: str) -> list[str]:

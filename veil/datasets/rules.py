@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path, PurePosixPath
 
+from veil.datasets.addresses import DatabaseAddress
 from veil.signatures.signers import ImageSigner
 
 MOUNT_PATH_DEFAULT = PurePosixPath("/data")
@@ -63,6 +64,7 @@ class Dataset:
     signers: tuple[ImageSigner, ...] = ()
     connect_to: frozenset[str] = frozenset()
     """Workloads, as ``namespace/name``."""
+    databases: frozenset[DatabaseAddress] = frozenset()
     allow: frozenset[Permission] = frozenset()
     variables: frozenset[str] = frozenset()
     """Environment variables that a template may set to any value."""
@@ -72,6 +74,11 @@ class Dataset:
         return frozenset(one.partition("/")[2] for one in self.connect_to if one.partition("/")[0] == namespace)
 
     @property
+    def destinations(self) -> list[str]:
+        """Returns all that programs may connect to, as the file has it."""
+        return [*sorted(self.connect_to), *map(str, sorted(self.databases))]
+
+    @property
     def words(self) -> str:
         """Returns the rules as sentences for the record."""
         signed = [f"any image signed by {signer.words}" for signer in self.signers]
@@ -79,6 +86,6 @@ class Dataset:
         return (
             f"Folder: {self.path}. Programs get it at: {self.mount_path}. Owners: {', '.join(sorted(self.owners)) or 'none'}. "
             f"Images: {', '.join([*sorted(self.images), *signed]) or 'only those approved one by one'}. "
-            f"Programs may connect to: {', '.join(sorted(self.connect_to)) or 'nothing'}. "
+            f"Programs may connect to: {', '.join(self.destinations) or 'nothing'}. "
             f"Owners may also: {'; '.join(allowed) or 'nothing'}. Contact: {self.contact}."
         )

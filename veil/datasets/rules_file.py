@@ -1,10 +1,12 @@
 """Reads the operator's file of datasets. One error makes the whole file invalid: half of the rules may be wider than all."""
 
+import re
 import stat
 from collections.abc import Iterator
 from pathlib import Path, PurePosixPath
 from typing import TYPE_CHECKING, Any
 
+from veil.datasets.addresses import DatabaseAddress, database_address
 from veil.datasets.rules import MOUNT_PATH_DEFAULT, Dataset, Permission
 from veil.errors import ConfigInvalid, FieldError, ManifestInvalid
 from veil.manifest.parse import MANIFEST_MAX_BYTES, documents
@@ -23,6 +25,8 @@ LISTED_MAX = 256
 
 _HINT = "correct the file: no dataset is available until then (docs/how-to/offer-a-dataset.md)"
 _LABEL = DATASET_NAME[1:-1]
+_WORKLOAD = re.compile(f"{_LABEL}/{_LABEL}")
+_MISSING = {"path": ": name the folder with the data, or for a database one with a file that has its address and login"}
 
 
 def _text(pattern: str, what: str) -> dict[str, Any]:
@@ -42,7 +46,7 @@ _FIELDS = {
     "owners": _list(_text("0x[0-9a-fA-F]{40}", "an account: 0x and 40 hexadecimal digits")),
     "images": _list(_text(r"([^@\s]+@)?sha256:[0-9a-f]{64}", "a digest: sha256:… or IMAGE@sha256:…")),
     "signers": _list(_text(r"[^\x00-\x1f]+", "the path of a signer's file")),
-    "connectTo": _list(_text(f"{_LABEL}/{_LABEL}", "a workload: NAMESPACE/NAME")),
+    "connectTo": _list({"type": "string", "description": "a workload as NAMESPACE/NAME, or a database as ADDRESS:PORT"}),
     "allow": _list({"enum": [one.value for one in Permission], "description": f"one of {', '.join(Permission)}"}),
     "variables": _list(_text("[A-Za-z_][A-Za-z0-9_]*", "the name of an environment variable")),
 }
@@ -125,7 +129,9 @@ def _explained(error: "ValidationError", located: Located) -> Iterator[FieldErro
         for key in given.keys() - schema["properties"].keys():
             yield located.error((*path, key), f"unknown field; the fields are {', '.join(schema['properties'])}")
     elif error.validator == "required":
-        yield from (located.error(path, f"{key} is missing") for key in schema["required"] if key not in given)
+        yield from (
+            located.error(path, f"{key} is missing{_MISSING.get(key, '')}") for key in schema["required"] if key not in given
+        )
     else:
         yield located.error((*path, given) if "propertyNames" in error.schema_path else path, f"must be {schema['description']}")
 
@@ -140,6 +146,13 @@ def _dataset(name: str, said: dict[str, Any], located: Located, errors: list[Fie
             signers.append(read_signer(Path(located.file).parent / file))
         except ConfigInvalid as error:
             errors.append(located.error(("datasets", name, "signers", index), error.message))
+    workloads = frozenset(filter(_WORKLOAD.fullmatch, said.get("connectTo", ())))
+    databases: set[DatabaseAddress] = set()
+    for index, text in enumerate(said.get("connectTo", ())):
+        try:
+            databases |= set() if text in workloads else {database_address(text)}
+        except ValueError as error:
+            errors.append(located.error(("datasets", name, "connectTo", index), str(error)))
     return Dataset(
         name=name,
         path=Path(said["path"]),
@@ -149,7 +162,8 @@ def _dataset(name: str, said: dict[str, Any], located: Located, errors: list[Fie
         owners=frozenset(owner.lower() for owner in said["owners"]),
         images=frozenset(image.rpartition("@")[2] for image in said.get("images", ())),
         signers=tuple(signers),
-        connect_to=frozenset(said.get("connectTo", ())),
+        connect_to=workloads,
+        databases=frozenset(databases),
         allow=frozenset(map(Permission, said.get("allow", ()))),
         variables=frozenset(said.get("variables", ())),
     )

@@ -41,9 +41,11 @@ class SiteLimit(msgspec.Struct, frozen=True):
     """The site's limit on the connections of an Instance with a dataset. NetworkPolicies can only narrow it."""
 
     workloads: tuple[str, ...] = ()
-    """The Instance may connect to these workloads of its namespace, and to nothing else."""
+    """The Instance may connect to these workloads of its namespace."""
     incoming: bool = False
     """True if they may connect to it."""
+    databases: tuple[tuple[str, int], ...] = ()
+    """The Instance may also connect to these IPv4 addresses, each at one TCP port, and to nothing else."""
 
 
 class ServedInstance(msgspec.Struct, frozen=True, kw_only=True):

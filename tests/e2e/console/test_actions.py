@@ -130,7 +130,7 @@ async def test_a_claim_is_backed_up_and_an_empty_backup_is_restored_after_a_seco
 async def test_a_program_is_approved_in_the_persons_name(sample: SampleConsole, page: Any, tmp_path: Path) -> None:
     files = DatasetFiles(tmp_path, None)
     await enter(page, sample.address("node-operator"), "datasets")
-    await expect(page.locator(".reason")).to_contain_text('["--by","age"]')
+    await expect(page.locator(".reason")).to_contain_text("--by age")
     assert files.terms_of("heart").objection(PROGRAM)
     await confirm(page, "Approve", {"Note": "vote 12"})
     assert not files.terms_of("heart").objection(PROGRAM)

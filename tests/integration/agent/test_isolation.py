@@ -43,12 +43,21 @@ from veil.runtime.machine.cni import ADDRESSES
 from veil.runtime.ports import PortMapping
 from veil.services.addresses import NAMES_PORT
 from veil.services.policies import FREE, Policies
+from veil.services.state import SiteLimit
 from veil.settings.values import destinations
 
 PLUGINS = Path("/usr/lib/cni")
 SUBNET = IPv4Network("10.88.0.0/24")
 GATEWAY = "10.88.0.1"
 PORT = 8080
+
+DOCKER_PUBLISHES = f"""
+table ip docker {{
+  chain published {{
+    type nat hook prerouting priority dstnat; ip daddr {NODE} tcp dport 6543 dnat to {SERVER}:5432
+  }}
+}}
+"""
 
 pytestmark = [
     pytest.mark.runtime,
@@ -347,3 +356,33 @@ async def test_a_restarted_agent_changes_nothing_and_nothing_is_left(node: Node,
     assert str(SUBNET) not in run("iptables-save")
     assert "veth" not in run("ip", "-o", "link")
     assert [path.name for path in (node.directory / "addresses").rglob("10.*")] == []
+
+
+async def test_a_dataset_opens_one_port_of_its_database_until_the_rule_goes(node: Node) -> None:
+    node.lan.answer(node.lan.lan, 5432, "database")
+    node.lan.answer(node.lan.node, 5433, "local database")
+    home = node.networks.home("a-study")
+
+    async def allow(*databases: tuple[str, int]) -> None:
+        limit = SiteLimit(databases=databases)
+        await node.networks.prepare(Network(home=home, namespace="a", names=("study-0", "study"), reach=limit))
+
+    await allow((SERVER, 5432), (NODE, 5433), (NODE, PORT), (node.db.address, 80))
+    study = at(home / "netns")
+    assert reach(study, SERVER, 5432) == f"database {NODE}"
+    assert reach(study, NODE, 5433).startswith("local database ")
+    closed = [(SERVER, 80), (ROUTER, 5432), (INTERNET, 5432), (NODE, 22), (GATEWAY, 5433)]
+    for address, port in (*closed, (NODE, PORT), (node.db.address, 80)):  # the last two lead to Instances
+        assert reach(study, address, port) == REFUSED, (address, port)
+    assert [reach(one.end, SERVER, 5432) for one in (node.web, node.other)] == [REFUSED, REFUSED]
+    with study.inside(), socket.socket(type=socket.SOCK_DGRAM) as datagrams:
+        datagrams.settimeout(ENOUGH_S)
+        datagrams.connect((SERVER, 5432))
+        datagrams.send(b"rows")
+        with pytest.raises(OSError, match="No route to host"):  # the firewall's answer, and not the server's
+            datagrams.recv(9)
+
+    run("nft", "-f", "-", given=DOCKER_PUBLISHES)
+    await allow((NODE, 6543))
+    assert reach(study, NODE, 6543) == f"database {NODE}"
+    assert [reach(study, SERVER, 5432), reach(study, NODE, 5433)] == [REFUSED, REFUSED]

@@ -438,3 +438,12 @@ async def test_an_ephemeral_container_needs_exec_and_an_approved_image(hospital:
     assert [entry.container for entry in hospital.events("start")] == ["main", "debug"]
     await hospital.rules()
     await host.until(lambda: host.id(container="debug") not in host.running())
+
+
+async def test_a_database_is_open_while_its_rule_stands_and_is_on_record(hospital: Hospital, host: Any) -> None:
+    await hospital.rules(connectTo=["10.0.0.5:5432"])
+    await hospital.run(restartPolicy="Never")
+    assert [one.reach for one in host.isolation.attached] == [SiteLimit(databases=(("10.0.0.5", 5432),))]
+    assert "may connect to: 10.0.0.5:5432." in hospital.events("set-rules")[-1].detail
+    await hospital.rules(connectTo=["10.0.0.5:5433"])
+    assert "withdrawn its permission for connections to 10.0.0.5:5432" in await hospital.ending()

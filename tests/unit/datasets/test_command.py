@@ -1,5 +1,6 @@
 """`veil dataset` approves, withdraws, lists, and prints a record in which an owner's text stays text."""
 
+import base64
 import csv
 import json
 from pathlib import Path
@@ -44,7 +45,7 @@ def test_a_request_waits_is_approved_and_is_withdrawn(files: DatasetFiles) -> No
     files.waiting.add("heart", WaitingProgram(program=program, workload="shop/w", owners=(OWNER,), why=IMAGE_REFUSED, at_s=1.0))
     shown = veil(files, "list")
     assert f"veil dataset approve heart --request {program.id}" in shown
-    assert "\\nWaiting\\x1b" in shown
+    assert "\n      | Waiting\\x1b" in shown
     assert "only containerd" in shown
 
     assert veil(files, "approve", "heart", "--request", program.id, "--note", "vote 12").endswith(" approved\n")
@@ -98,3 +99,38 @@ def test_an_owners_text_is_no_formula_and_no_row_and_a_torn_line_loses_no_other(
     first, torn, last = csv.DictReader(veil(files, "record", "heart", "-o", "csv").splitlines())
     assert first["Command"] == last["Command"] == '\'=SUM(A1)\\n"x",y'
     assert "damaged" in torn["What happened"]
+
+
+def waiting_lines(files: DatasetFiles, changes: dict[str, Any], **more: Any) -> list[str]:
+    program = DatasetProgram(image="app:1", digests=(DIGEST,), changes=changes)
+    files.waiting.add("heart", WaitingProgram(program=program, workload="shop/w", owners=(), why=IMAGE_REFUSED, at_s=1.0, **more))
+    lines = veil(files, "list").split("\n")
+    assert all(line.isprintable() for line in lines)
+    return lines
+
+
+def test_code_is_shown_as_text_and_hides_no_line(files: DatasetFiles) -> None:
+    code = 'if rows:\n\tprint("näh")  # \u202eharmless\rsend(rows)\n\n  Waiting\x1b[2J\n'
+    binary = {"hook.sh": base64.b64encode(b"set -e\nls\n").decode(), "lib.so": base64.b64encode(b"\xff\x00").decode()}
+    volume = {"secret": {"files": {"count.py": code}, "binary": binary, "defaultMode": 493}, "odd": {"files": ["x"]}}
+    hook = {"lifecycle": {"postStart": {"exec": {"command": ["sh", "-c", "one\ntwo"]}}}}
+    changes = {"files": [{"at": "/app", "from": volume}], "env": [["CODE", "a\nb"]], "probes": hook}
+    shown = "\n".join(waiting_lines(files, changes))
+    for text in (
+        'File:          count.py\n    Its text:\n      | if rows:\n      |         print("näh")  # \\u202eharmless\\r\n'
+        "      | send(rows)\n      | \n      |   Waiting\\x1b[2J\n",
+        "hook.sh\n    Its text:\n      | set -e\n      | ls\n",
+        "lib.so, which is NOT TEXT: 2 bytes with sha256:",
+        '/app {"secret": {"defaultMode": 493}, "odd": {"files": ["x"]}}',
+        "      | CODE=a\n      | b\n",
+        "      | one\n      | two\n",
+    ):
+        assert text in shown
+
+
+@pytest.mark.parametrize(("is_of_image", "words"), [(True, "not known yet"), (None, "not known yet"), (False, "the image's own")])
+def test_the_command_is_unknown_until_the_node_has_the_template(
+    files: DatasetFiles, is_of_image: bool | None, words: str
+) -> None:
+    (command,) = [line for line in waiting_lines(files, {}, is_of_image=is_of_image) if "Command:" in line]
+    assert words in command

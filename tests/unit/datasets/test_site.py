@@ -38,6 +38,24 @@ def test_an_account_needs_no_quotes_and_all_is_closed_by_default() -> None:
         (RULES + "    connectto: []\n", 6, "unknown field"),
         (RULES + "    mountPath: data\n", 6, "an absolute path"),
         (RULES + "    connectTo: [collector]\n", 6, "NAMESPACE/NAME"),
+        (RULES + "    connectTo:\n      - a/b\n      - db.clinic.example:5432\n", 8, "getent ahostsv4"),
+        (RULES + "    connectTo: [10.0.0.256:5432]\n", 6, "must have an IPv4 address"),
+        (RULES + "    connectTo: ['[fd00::5]:5432']\n", 6, "programs have only IPv4"),
+        (RULES + "    connectTo: ['postgresql://ann:secret@10.0.0.5/heart']\n", 6, "put the login into a file"),
+        *(
+            (RULES + f"    connectTo: [{host}:5432]\n", 6, "let the database listen")
+            for host in ("localhost", "127.0.0.1", "0.0.0.0")
+        ),
+        *(
+            (RULES + f"    connectTo: [{host}:80]\n", 6, "reserved")
+            for host in ("169.254.0.9", "224.0.0.1", "198.18.0.1", "255.0.0.1")
+        ),
+        *(
+            (RULES + f"    connectTo: ['10.0.0.5{end}']\n", 6, "one port from 1")
+            for end in ("", ":0", ":65536", ":1-9", "/24:80")
+        ),
+        (RULES + "    connectTo: [{host: 10.0.0.5}]\n", 6, "ADDRESS:PORT"),
+        (RULES.replace("path: /srv/heart", "connectTo: [10.0.0.5:5432]"), 2, "a file that has its address and login"),
         (RULES + "    images:\n      - app:1\n", 7, "a digest"),
         (RULES + "    allow: [everything]\n", 6, "one of command"),
         (RULES + "    signers: [missing.pub]\n", 6, "cannot be read"),

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator
 from ipaddress import IPv4Address
 from typing import NamedTuple
 
+from veil.datasets.addresses import DatabaseAddress
 from veil.services.addresses import NAMES_PORT, SERVICES_PORT
 
 
@@ -18,17 +19,26 @@ class LimitedLink(NamedTuple):
     interface: str
     named: tuple[IPv4Address, ...]
     incoming: bool
+    databases: tuple[DatabaseAddress, ...] = ()
 
 
 _REFUSE = "chain limited_refuse {\n  meta l4proto tcp reject with tcp reset\n  reject with icmpx admin-prohibited\n}\n"
 
 
-def limited_chains(links: Iterable[LimitedLink], gateway: IPv4Address) -> str:
-    """Returns the chains; none without links. Leaving and entering have one each, so that both ends' limits hold."""
+def database_rules(links: Iterable[LimitedLink]) -> str:
+    """Returns the rules that open each link's databases, for chains that would refuse a private address."""
+    return "\n".join(f'  iifname "{link.interface}" {match} accept' for link in links for match in _databases(link, "original"))
+
+
+def limited_chains(links: Iterable[LimitedLink], gateway: IPv4Address, subnets: str) -> str:
+    """Returns the chains; none without links. Leaving and entering have one each, so that both ends' limits hold.
+
+    ``subnets`` is the set of this node's Instances' addresses.
+    """
     if not (listed := list(links)):
         return ""
     chains = (
-        ("leaving", "forward", [line for link in listed for line in _leaving(link)]),
+        ("leaving", "forward", [line for link in listed for line in _leaving(link, subnets)]),
         ("entering", "forward", [line for link in listed for line in _entering(link)]),
         ("node", "input", [line for link in listed for line in _to_node(link, gateway)]),
     )
@@ -40,13 +50,22 @@ def limited_chains(links: Iterable[LimitedLink], gateway: IPv4Address) -> str:
     )
 
 
-def _leaving(link: LimitedLink) -> Iterator[str]:
+def _databases(link: LimitedLink, direction: str) -> Iterator[str]:
+    """Matches the address that the program has asked for: Docker may have translated it to that of a container."""
+    for host, port in link.databases:
+        yield f"meta l4proto tcp ct direction {direction} ct original ip daddr {host} ct original proto-dst {port}"
+
+
+def _leaving(link: LimitedLink, subnets: str) -> Iterator[str]:
+    """No Instance passes for a database by getting its address or publishing its port."""
+    yield from (f'iifname "{link.interface}" ip daddr != {subnets} {match} accept' for match in _databases(link, "original"))
     if link.named:
         yield f'iifname "{link.interface}" ip daddr {_named(link)} {"" if link.incoming else "ct direction original "}accept'
     yield f'iifname "{link.interface}" goto limited_refuse'
 
 
 def _entering(link: LimitedLink) -> Iterator[str]:
+    yield from (f'oifname "{link.interface}" {match} accept' for match in _databases(link, "reply"))
     if link.named:
         yield f'oifname "{link.interface}" ip saddr {_named(link)} {"" if link.incoming else "ct direction reply "}accept'
     yield f'oifname "{link.interface}" drop'
@@ -56,6 +75,7 @@ def _to_node(link: LimitedLink, gateway: IPv4Address) -> Iterator[str]:
     """The process that answers names and carries connections keeps the same limit (:mod:`veil.services.carrier.lookups`)."""
     ports = f"meta l4proto {{ tcp, udp }} th dport {{ {NAMES_PORT}, {SERVICES_PORT} }}"
     yield f'iifname "{link.interface}" ip daddr {gateway} {ports} ct direction original accept'
+    yield from (f'iifname "{link.interface}" {match} accept' for match in _databases(link, "original"))
     if link.incoming:
         yield f'iifname "{link.interface}" ct direction reply accept'
     yield f'iifname "{link.interface}" goto limited_refuse'

@@ -13,8 +13,9 @@ from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv4Network, collapse_addresses
 from string import Template
 
-from veil.agent.network.dataset_rules import LimitedLink, limited_chains
+from veil.agent.network.dataset_rules import LimitedLink, database_rules, limited_chains
 from veil.agent.network.policy_rules import narrowed
+from veil.datasets.addresses import DatabaseAddress
 from veil.outbound.inside import CLOSED, is_lan
 from veil.runtime.ports import PortMapping
 from veil.services.addresses import NAMES_PORT, POOL, SERVICES_PORT
@@ -101,6 +102,7 @@ chain leaving {
   ip daddr vmap @narrow_entering
   ip saddr vmap @neighbours
   ip daddr $subnets goto refuse                    # all others, by their published ports too
+  jump databases
   ip saddr @own jump allowed
   ip daddr @closed goto refuse
 }
@@ -122,8 +124,12 @@ chain node {
   ip daddr $gateway meta l4proto { tcp, udp } th dport $names_port accept
   ip daddr $gateway meta l4proto { tcp, udp } th dport $services_port accept
   ip saddr vmap @narrow_leaving
+  jump databases
   ip saddr @own jump allowed
   goto refuse
+}
+chain databases {
+$databases
 }
 chain allowed {
 $allowed
@@ -142,6 +148,7 @@ chain published {
 $published
 }
 chain other_nodes {
+  jump databases                                  # they may be in the Pod network's range
 $other_nodes
 }
 chain from_outside {
@@ -193,6 +200,7 @@ def rules(
     narrow = narrowed(workloads, policies or {}, subnets, {one.namespace for one in everyone if one.own})
     on_closed(narrow.closed)
     closed = collapse_addresses([*CLOSED, *subnets, *filter(is_lan, lans)])
+    limited = list(_limited(everyone))
     return RULES.substitute(
         subnets=_set(subnets),
         listed=", ".join(map(str, subnets)),
@@ -204,7 +212,8 @@ def rules(
         members="\n".join(f"chain members{at} {{ ip daddr {_set(members[name])} accept; }}" for name, at in number.items()),
         neighbours=_elements(f"{one.address} : jump members{number[one.namespace]}" for one in neighbours),
         narrowed=narrow.chains,
-        limited=limited_chains(_limited(everyone), gateway_of(subnet)),
+        limited=limited_chains(limited, gateway_of(subnet), _set(subnets)),
+        databases=database_rules(limited),
         narrow_leaving=_elements(narrow.leaving),
         narrow_entering=_elements(narrow.entering),
         gateway=gateway_of(subnet),
@@ -230,7 +239,8 @@ def _limited(everyone: Sequence[Attached]) -> Iterator[LimitedLink]:
     for one in everyone:
         if one.reach is not None:
             named = [address for name in one.reach.workloads for address in addresses.get((one.namespace, name), ())]
-            yield LimitedLink(one.interface, tuple(named), one.reach.incoming)
+            databases = tuple(DatabaseAddress(IPv4Address(host), port) for host, port in one.reach.databases)
+            yield LimitedLink(one.interface, tuple(named), one.reach.incoming, databases)
 
 
 def gateway_of(subnet: IPv4Network) -> IPv4Address:

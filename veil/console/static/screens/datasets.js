@@ -6,9 +6,8 @@ import { API, Command, Facts, html, List, Problem, useAnswer } from "../ui.js";
 import { counted, moment, shortImage, visibly, whose } from "../words.js";
 
 /** All that an approval covers. Another organisation wrote it. */
-const Program = ({ of: { image, digest, sets } }) => html`<dl><dt>Image</dt><dd><code>${visibly(image)}</code></dd><dt>Digest</dt><dd><code>${digest || "none: ask its owner to name one"}</code></dd>
-  ${!sets.command && html`<dt>Command</dt><dd>the image's own</dd>`}
-  ${Object.entries(sets).map(([name, value]) => html`<dt>Sets ${name}</dt><dd><code>${visibly(JSON.stringify(value))}</code></dd>`)}</dl>`;
+const Program = ({ of: { image, digest, readable } }) => html`<dl><dt>Image</dt><dd><code>${visibly(image)}</code></dd><dt>Digest</dt><dd><code>${digest || "none: ask its owner to name one"}</code></dd>
+  ${readable.map(({ label, text }) => html`<dt>${label}</dt><dd><code class="lines">${text.split(/\n|(?<=\r)(?!\n)/).map((line) => line.split("\t").map(visibly).join("\t")).join("\n")}</code></dd>`)}</dl>`;
 
 const Dataset = ({ of: { name, requests, waiting, approvals, problem, path, owners, connectTo, allow, variables }, cluster, again }) => {
   const may = useRights({ approve: "create datasets/approval" }, "", name), named = (accounts) => [...new Set(accounts.map((one) => whose(cluster, one)))].join(", ");
