@@ -24,6 +24,7 @@ ELSEWHERE = {
     "visits.yaml": "tests/e2e/test_services.py",
     "study.yaml": "tests/e2e/data/test_study.py",
     "study": "tests/e2e/data/test_study.py",
+    "flower": "tests/uses/test_hospitals.py",
     "keys": "tests/unit/ceremony/test_keyplan.py",
     "pipeline": "tests/programs/test_nextflow.py",
 }

@@ -24,6 +24,7 @@ READ_BY = {
     "run-a-node": "tests/organisations/test_organisations.py",
     "run-a-node-at-the-edge": "tests/uses/test_edge.py",
     "run-a-registry": "tests/organisations/test_organisations.py",
+    "run-a-study": "tests/uses/test_hospitals.py",
     "run-without-a-registry": "tests/e2e/test_images.py",
 }
 """These tests take the example from the page, as `test_guides.py` does for GUIDES."""
