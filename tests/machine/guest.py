@@ -101,26 +101,26 @@ class Guest:
             qemu.kill()
         self._wait_until_off()
 
-    def run(self, script: str) -> str:
+    def run(self, script: str, patience_s: float = PATIENCE_S) -> str:
         """Returns what ``script`` prints in root's shell, and fails the test if a command fails."""
-        done = self.attempt(script)
+        done = self.attempt(script, patience_s)
         assert done.returncode == 0, f"{script}\nended with {done.returncode}\n{done.stdout}\n{done.stderr}"
         return done.stdout.strip()
 
     def succeeds(self, script: str) -> bool:
         return self.attempt(script).returncode == 0
 
-    def attempt(self, script: str) -> subprocess.CompletedProcess[str]:
-        return self._ssh(GUEST, f"set -e; export VEIL_DIR=/var/lib/veil\n{script}")
+    def attempt(self, script: str, patience_s: float = PATIENCE_S) -> subprocess.CompletedProcess[str]:
+        return self._ssh(GUEST, f"set -e; export VEIL_DIR=/var/lib/veil\n{script}", patience_s=patience_s)
 
     def write(self, path: str, text: str) -> None:
         self._ssh(GUEST, f"mkdir -p $(dirname {path}) && cat > {path}", given=text).check_returncode()
 
-    def _ssh(self, *arguments: str, given: str = "") -> subprocess.CompletedProcess[str]:
+    def _ssh(self, *arguments: str, given: str = "", patience_s: float = PATIENCE_S) -> subprocess.CompletedProcess[str]:
         options = "User=root BatchMode=yes StrictHostKeyChecking=no UserKnownHostsFile=/dev/null LogLevel=error ConnectTimeout=20"
         options += f" ControlMaster=auto ControlPersist=60 ControlPath={self.directory}/ssh ServerAliveInterval=15"
         command = ["ssh", "-F", "none", "-i", str(KEY), *(f"-o{one}" for one in options.split()), *arguments]
-        return subprocess.run(command, input=given, capture_output=True, text=True, timeout=PATIENCE_S * SLOWDOWN, check=False)
+        return subprocess.run(command, input=given, capture_output=True, text=True, timeout=patience_s * SLOWDOWN, check=False)
 
     def _qemu(self) -> psutil.Process | None:
         with suppress(FileNotFoundError, psutil.Error):

@@ -9,6 +9,9 @@ from tests.machine.member import CLAIMS, Member, soon
 from tests.machine.programs import container, deployment, notes, pid_of, running
 from tests.package.systems import OLDER
 
+UPDATE_S = 900
+"""An emulated processor takes about ten minutes to unpack the package."""
+
 
 @pytest.fixture(autouse=True)
 def _the_diary_goes_on(member: Member) -> Iterator[None]:
@@ -51,8 +54,9 @@ def test_the_firewall_is_back_after_its_rules_were_flushed(member: Member) -> No
     assert soon(lambda: by_name(member), "its name answers") == notes()
 
 
+@pytest.mark.timeout(2 * UPDATE_S)
 def test_an_update_by_the_manual_replaces_the_node_alone(member: Member) -> None:
-    assert "veil-node.service is back" in member.guest.run(f"{OLDER}; exec 2>&1\n{typed('install', 'Update')}")
+    assert "veil-node.service is back" in member.guest.run(f"{OLDER}; exec 2>&1\n{typed('install', 'Update')}", UPDATE_S)
 
 
 def test_the_node_reports_full_disks_and_works_again_when_they_have_room(member: Member) -> None:
