@@ -112,6 +112,15 @@ SUITE_GO := CGO_ENABLED=0 GOGC=400 nice go -C bench/conformance/suite
 		install -m 644 $$source/test/images/agnhost/porter/localhost.* $@.new
 	@mv $@.new $@
 
+# The reference library of the Container Device Interface, and the examples of its specification.
+CDI_GO := CGO_ENABLED=0 go -C tests/uses/cdi_reference
+.setup/cdi: | .setup
+	@command -v go >/dev/null || { echo "Go is not installed, and it builds $(TOOL): see https://go.dev/doc/install" >&2; exit 1; }
+	@echo "==> CDI's reference library and examples in $@"
+	@$(CDI_GO) build $(GO_QUICK) -o $(CURDIR)/$@.new/inject .
+	@cp -r --no-preserve=mode $$($(CDI_GO) list -m -f '{{.Dir}}' tags.cncf.io/container-device-interface)/schema/testdata/* $@.new
+	@mv $@.new $@
+
 # ------------------------------------------------------------------ from PyPI and npm, by their lock files
 # An environment of its own: slither needs a web3 before 8.
 .setup/slither: contracts/slither.txt | .setup

@@ -8,13 +8,11 @@ and `veil dev down --dir DIR` removes it.
 
 import argparse
 import asyncio
-import os
-import stat
+import json
 import sys
-from functools import partial
 from pathlib import Path
 
-from veil.agent.machine import capacity, gpus
+from veil.agent.machine import capacity
 from veil.cli.main import run
 from veil.dev import start, up
 from veil.dev.layout import ClusterRecord, Layout
@@ -26,9 +24,8 @@ from veil.settings.loading import ENV_FILE
 from veil.types import Figures
 
 NODES = 3
-GPUS = 2
 NFS_BYTES = 1 << 20
-NULL = os.makedev(1, 3)
+STAND_INS = ("/dev/null", "/dev/zero")
 GIVEN = {
     "VEIL_HOST_PORTS": "1-65535",
     "VEIL_HOST_NETWORK": "yes",
@@ -68,6 +65,8 @@ def _start_node(layout: Layout, record: ClusterRecord, name: str) -> None:
             point.mkdir(parents=True, exist_ok=True)
             mount_tmpfs(point, NFS_BYTES)
     given = GIVEN | {"VEIL_NFS_MOUNTS": ",".join(f"{export}={point}" for export, point in mounts.items())}
+    given["VEIL_CDI_DIRS"] = str(directory / "cdi")
+    _describe_gpus(directory / "cdi")
     lines = [f"{variable}={value}\n" for variable, value in given.items() if f"{variable}=" not in said]
     (directory / ENV_FILE).write_text(said + "".join(lines))
     command = [sys.executable, "-m", "bench.applications.machine", "--node", str(directory)]
@@ -77,36 +76,22 @@ def _start_node(layout: Layout, record: ClusterRecord, name: str) -> None:
 
 def _run_node(directory: Path) -> None:
     """What a node looks at is replaced before any of its parts has it."""
-    devices = directory / "dev"
-    devices.mkdir(exist_ok=True)
-    for name in (*(f"nvidia{number}" for number in range(GPUS)), "nvidiactl"):
-        if not (devices / name).exists():
-            os.mknod(devices / name, stat.S_IFCHR | 0o666, NULL)
-            (devices / name).chmod(0o666)
     capacity.measure_machine = _measured
-    gpus.read_nvml = partial(_gpus, directory.name)
-    defaults = gpus.Gpus.__init__.__kwdefaults__ or {}
-    defaults["devices"] = devices
     sys.exit(run(["node", "run", "--dir", str(directory)]))
 
 
 def _measured(path: Path, *, gpu_count: int = 0) -> Figures:
     """Of the whole machine. Each node has a third of it, and of what is left over nothing."""
-    return Figures(cpu_milli=24_000, memory_bytes=96 << 30, disk_bytes=1 << 40, gpu_count=gpu_count and NODES * GPUS + 1)
+    return Figures(
+        cpu_milli=24_000, memory_bytes=96 << 30, disk_bytes=1 << 40, gpu_count=gpu_count and NODES * len(STAND_INS) + 1
+    )
 
 
-def _gpus(node: str) -> list[gpus.Gpu]:
-    return [
-        gpus.Gpu(
-            uuid=f"GPU-{node}-{number}",
-            name="Stand-in",
-            minor=number,
-            memory_bytes=24 << 30,
-            memory_used_bytes=0,
-            busy_percent=0,
-        )
-        for number in range(GPUS)
-    ]
+def _describe_gpus(folder: Path) -> None:
+    nodes = [{"path": f"/dev/nvidia{number}", "hostPath": path} for number, path in enumerate(STAND_INS)]
+    devices = [{"name": str(number), "containerEdits": {"deviceNodes": [node]}} for number, node in enumerate(nodes)]
+    folder.mkdir(exist_ok=True)
+    (folder / "gpus.json").write_text(json.dumps({"cdiVersion": "0.5.0", "kind": "nvidia.com/gpu", "devices": devices}))
 
 
 if __name__ == "__main__":

@@ -178,6 +178,9 @@ class Executor:
             if action.verb is not Verb.CREATE and await self._has_other_addresses(planned.spec):
                 await self._containers.remove(key, action.id, grace_s=0)
                 return True  # and it is made anew at the next look
+        if action.verb is not Verb.CREATE and planned.gpus and not await self._gpus.may_start(action.id):
+            await self._containers.remove(key, action.id, grace_s=0)
+            return True
         if action.verb is Verb.CREATE:
             if self._images.ensure(image, key) is not ImageState.PRESENT:
                 return self._wait_for_image(key, planned, image)
@@ -327,11 +330,11 @@ class Executor:
         return True
 
     async def _make(self, key: ReplicaKey, planned: Planned) -> bool:
-        if not planned.gpu_count:
+        if planned.gpus is None:
             await self._create(key, planned.spec)
             return True
         try:
-            await self._gpus.give(planned.spec, planned.gpu_count, partial(self._create, key))
+            await self._gpus.give(planned.spec, planned.gpus, partial(self._create, key))
         except (Conflict, NotFound) as error:
             self._troubles.refused(key, planned.name, GPU_UNAVAILABLE, error)
             return False

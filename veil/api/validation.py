@@ -24,7 +24,7 @@ from veil.manifest.kubernetes.wishes import remarks_on_groups, without_wishes
 from veil.manifest.network import ingresses
 from veil.manifest.placement import rules_in
 from veil.manifest.records import record_of
-from veil.manifest.schemas import Schema, schema
+from veil.manifest.schemas import Schema, has_field, schema
 from veil.manifest.validation.lost_limits import is_run, lost_limits, misplaced_limits
 from veil.manifest.validation.rules import remarks
 from veil.manifest.validation.validate import validate
@@ -234,6 +234,6 @@ def _prune(value: Any, allowed: Schema, path: Path, drops: Callable[[Path, bool]
         if key in allowed["properties"]:
             if not drops((*path, key), True):
                 kept[key] = _prune(sub, allowed["properties"][key], (*path, key), drops)
-        elif allowed.get("additionalProperties") is not False or not drops((*path, key), False):
+        elif allowed.get("additionalProperties") is not False or has_field(allowed, key) or not drops((*path, key), False):
             kept[key] = sub
     return kept

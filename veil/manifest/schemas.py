@@ -1,6 +1,7 @@
 """Holds the JSON Schemas of every kind: the one source of validation, defaults, OpenAPI and ``veil explain``."""
 
 import json
+import re
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -81,6 +82,11 @@ def schema(kind: str) -> Schema:
         raise NotFound(f"there is no kind {kind}", hint=f"known kinds are {', '.join(KINDS)}")
     resolved: Schema = _resolve({key: value for key, value in _file(_FILES[kind]).items() if key != "$defs"})
     return resolved
+
+
+def has_field(part: Schema, name: str) -> bool:
+    """True if the schema of an object names this field, or has a pattern for it."""
+    return name in part.get("properties", {}) or any(re.fullmatch(text, name) for text in part.get("patternProperties", ()))
 
 
 def is_namespaced(kind: str) -> bool:

@@ -2,6 +2,7 @@
 
 from copy import deepcopy
 
+from veil.manifest.values import gpus
 from veil.types import Obj
 
 WITHHELD = "veil.dev/withheld"
@@ -27,6 +28,8 @@ def spec_without(parts: frozenset[str], obj: Obj) -> Obj:
         spec.pop("strategy", None)
     if "resources" in parts:
         template = spec.get("template") or {}
+        for field in gpus.FIELDS:
+            template.pop(field, None)
         for container in (*(template.get("containers") or ()), *(template.get("initContainers") or ())):
             container.pop("resources", None)
     return spec

@@ -19,6 +19,7 @@ from veil.wire import compatibility
 from veil.wire.claims import sealed_size
 from veil.wire.codec import encode, sha256
 from veil.wire.forms import WrittenEnvelope, write_envelope
+from veil.wire.needs import GpuWish
 from veil.wire.objects import ENVELOPE_MAX_BYTES, Annex, Envelope, namespace_id
 from veil.wire.policy import least_version_in, reads_extensible
 from veil.wire.steering import SHORT_PLACE_CHARS, is_at, place_of
@@ -63,6 +64,8 @@ class Enveloping:
             self._require(compatibility.EVERY_NODE_WORK, "everyNode for work that ends")
         if "uplink" in (wanted.spec.get("template") or ()):
             self._require(compatibility.UPLINKS, "uplink")
+        if parts.resources is not None and parts.resources.gpu != GpuWish():
+            self._require(compatibility.GPU_WISHES, "gpuModel, gpuMemory and other GPUs than nvidia.com/gpu")
         if self._projection.names.fingerprint(namespace_id(parts.namespace)):
             require_room_for_alias(obj)
         else:

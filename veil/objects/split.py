@@ -18,7 +18,7 @@ from veil.manifest.schemas import DEFAULT_STRATEGY, HOMES_KINDS, identity_of
 from veil.manifest.sidecars import lasting
 from veil.manifest.steering import claim_steering, steered_spec, workload_steering
 from veil.manifest.validation.validate import default
-from veil.manifest.values import organisations
+from veil.manifest.values import gpus, organisations
 from veil.manifest.values.container_resources import (
     ByContainer,
     amounts,
@@ -36,12 +36,7 @@ from veil.wire.needs import ContainerResources
 from veil.wire.objects import Body, Envelope, ObjectKind, Resources, object_id
 from veil.wire.steering import Steering
 
-_FIELDS = {
-    "cpu": "cpu_milli",
-    "memory": "memory_bytes",
-    "ephemeral-storage": "disk_bytes",
-    "nvidia.com/gpu": "gpu_count",
-}
+_FIELDS = {"cpu": "cpu_milli", "memory": "memory_bytes", "ephemeral-storage": "disk_bytes"}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -146,12 +141,15 @@ def without_figures(template: Obj, *, was_reserved_only: bool = False) -> tuple[
     if was_reserved_only and written == reserved_in(template):
         written = {}
     data_bytes = sum(parse_bytes(volume["claim"]["size"]) for volume in template.get("volumes", ()) if "claim" in volume)
-    resources = Resources(containers=figures, written=written, needs=needs_of(template), data_bytes=data_bytes)
-    return deepcopy(with_resources(template, {})), resources
+    needs, wish = needs_of(template), gpus.wish_of(template)
+    resources = Resources(containers=figures, written=written, needs=needs, gpu=wish, data_bytes=data_bytes)
+    return deepcopy(with_resources(gpus.without_wish(template), {})), resources
 
 
 def _figures(resources: Obj) -> ContainerResources:
-    return ContainerResources(**{_FIELDS[name]: figure for name, figure in asked(amounts(resources)).items()})
+    figures = asked(amounts(resources))
+    gpu_count = sum(count for name, count in figures.items() if gpus.is_gpu(name))
+    return ContainerResources(gpu_count=gpu_count, **{field: figures.get(name, 0) for name, field in _FIELDS.items()})
 
 
 def join(envelope: Envelope, body: Body | None, resources: Resources | None, template: Obj | None = None) -> Obj:
@@ -187,7 +185,8 @@ def join(envelope: Envelope, body: Body | None, resources: Resources | None, tem
     if known_template is not None:
         spec["template"] = known_template
         if resources is not None:
-            spec["template"] = with_resources(known_template, _resources_to_show(by_name(resources, known_template)))
+            shown = _resources_to_show(by_name(resources, known_template))
+            spec["template"] = with_resources(gpus.with_wish(known_template, resources.gpu), shown)
     return with_rules(spec, envelope)
 
 
@@ -200,7 +199,8 @@ def _resources_to_show(resources: Resources) -> ByContainer:
         derived = {name: _figures(written) for name, written in resources.written.items()}
         if all(derived[name] == figures for name, figures in resources.containers.items()):
             return deepcopy(resources.written)
+    fields = _FIELDS | {resources.gpu.vendor + gpus.SUFFIX: "gpu_count"}
     return {
-        container: as_requests({name: getattr(figures, attribute) for name, attribute in _FIELDS.items()})
+        container: as_requests({name: getattr(figures, attribute) for name, attribute in fields.items()})
         for container, figures in resources.containers.items()
     }

@@ -14,6 +14,7 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Literal, Protocol, runtime_checkable
 
+from veil.runtime.devices import Devices
 from veil.runtime.images.credentials import RegistryLogin
 from veil.runtime.images.pull_policy import PullPolicy
 
@@ -103,8 +104,8 @@ class ContainerSpec:
     mounts: Sequence[Mount] = ()
     runtime_class: str = ""
     """What runs it, by a name that the driver was given; runc, or whatever the driver has, when empty."""
-    devices: Sequence[Path] = ()
-    """Device nodes of the machine that the container may open, under the same paths."""
+    devices: Devices | None = None
+    """Devices of the machine that the container may open, with their driver."""
     stdout: Path
     stderr: Path
     """Regular files that the driver appends to (O_APPEND), created if missing."""

@@ -175,6 +175,12 @@ class NodeSettings:
     host_paths: tuple[Path, ...] = setting(
         "VEIL_HOST_PATHS", "paths of this machine that workloads may mount, exactly these, comma separated", value.paths, ()
     )
+    cdi_dirs: tuple[Path, ...] = setting(
+        "VEIL_CDI_DIRS",
+        "folders with the CDI files that describe GPUs, comma separated; a later folder has precedence",
+        value.paths,
+        (Path("/etc/cdi"), Path("/var/run/cdi")),
+    )
     host_ports: tuple[range, ...] = setting(
         "VEIL_HOST_PORTS",
         "ports of this machine that workloads of every namespace may have as hostPort: 8080, 30000-32767, comma separated",

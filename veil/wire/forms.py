@@ -20,6 +20,9 @@ from veil.wire.released.resources import ResourcesV1
 FIGURES_MAX_BYTES = 420
 """What one container's figures take at most: four reserved ones, and eight quantities of 32 characters with their names."""
 
+GPU_WISH_MAX_BYTES = 240
+"""What a GpuWish takes at most: three texts of 64 characters with their names."""
+
 _SPARE_BYTES = 320
 """Room for the names of fields and for ``data_bytes``, and 256 bytes more: CBOR writes a shorter filler's length in fewer."""
 
@@ -117,8 +120,8 @@ def _filled(resources: Resources) -> Resources:
     names = resources.containers.keys() | resources.written.keys()
     containers = dict.fromkeys(resources.containers, ContainerResources())
     blank = Resources(containers=containers, needs=resources.needs, aliases=resources.aliases)
-    room = len(encode(blank)) + sum(len(name) + FIGURES_MAX_BYTES for name in names) + _SPARE_BYTES
-    return replace(resources, filler=bytes(room - len(encode(resources))))
+    room = len(encode(blank)) + sum(len(name) + FIGURES_MAX_BYTES for name in names) + GPU_WISH_MAX_BYTES + _SPARE_BYTES
+    return replace(resources, filler=bytes(max(0, room - len(encode(resources)))))
 
 
 def require_carried(wanted: ExtensibleMessage, found: ExtensibleMessage, *, rewritten: set[str]) -> None:

@@ -1,9 +1,9 @@
 """Describes what a replica needs of its node: the figures of each container, and parts of the machine."""
 
 from enum import StrEnum
-from typing import Literal, get_args
+from typing import Annotated, Literal, get_args
 
-from msgspec import field
+from msgspec import Meta, field
 
 from veil.wire.codec import ExtensibleMessage, Message
 from veil.wire.names import Label
@@ -57,6 +57,21 @@ class ContainerResources(Message, frozen=True, tag="veil/container-resources.1")
     memory_bytes: UInt = 0
     disk_bytes: UInt = 0
     gpu_count: UInt = 0
+
+
+NVIDIA = "nvidia.com"
+
+_Words = Annotated[str, Meta(max_length=64)]
+
+
+class GpuWish(ExtensibleMessage, frozen=True):
+    """Describes the GPUs that a replica accepts, in its author's words. The default is all that nodes before 0.9.0 know."""
+
+    vendor: _Words = NVIDIA
+    model: _Words = ""
+    """Models with commas between them; empty for any."""
+    memory: _Words = ""
+    """The least memory of each GPU, as a quantity; empty for any."""
 
 
 class MachineNeeds(ExtensibleMessage, frozen=True):

@@ -17,7 +17,7 @@ from veil.types import Figures, NamespaceId, ObjectId, namespace_of
 from veil.wire.codec import ExtensibleMessage, Message, canonical, decode, encode, fields_of
 from veil.wire.datasets import DATASETS_PER_TEMPLATE_MAX, Tag
 from veil.wire.names import LONG_NAME_MAX_CHARS
-from veil.wire.needs import ContainerResources, MachineNeeds
+from veil.wire.needs import ContainerResources, GpuWish, MachineNeeds
 from veil.wire.offers import runtime_labels
 from veil.wire.placement_rules import APART_RULES_MAX, Apart, NodeAffinity
 from veil.wire.released.envelope import EnvelopeV4
@@ -277,6 +277,7 @@ class Resources(ExtensibleMessage, frozen=True, tag="veil/resources.2"):
 
     containers: Annotated[dict[str, ContainerResources], Meta(max_length=32)]
     needs: MachineNeeds = MachineNeeds()
+    gpu: GpuWish = field(default=GpuWish(), name="!gpu")
     data_bytes: UInt = 0
     """Room on the disk for the replica's claims."""
     surplus_bytes: UInt = 0

@@ -5,9 +5,8 @@
 
 typedef struct { unsigned int pid; unsigned long long used; unsigned int gpu_instance, compute_instance; } process_t;
 typedef struct { unsigned long long total, free, used; } memory_t;
-typedef struct { unsigned int gpu, memory; } utilization_t;
 
-enum { OK = 0, DRIVER_NOT_LOADED = 9, NOT_SUPPORTED = 3, INSUFFICIENT_SIZE = 7, GPU_IS_LOST = 15 };
+enum { OK = 0, DRIVER_NOT_LOADED = 9, INSUFFICIENT_SIZE = 7, GPU_IS_LOST = 15 };
 
 static int says(const char *name, int otherwise) {
     const char *value = getenv(name);
@@ -30,10 +29,6 @@ int nvmlDeviceGetMinorNumber(void *device, unsigned int *minor) { *minor = numbe
 int nvmlDeviceGetMemoryInfo(void *device, memory_t *memory) {
     memory->total = 16ull << 30; memory->used = (unsigned long long)number(device) << 30; memory->free = memory->total - memory->used;
     return OK;
-}
-int nvmlDeviceGetUtilizationRates(void *device, utilization_t *rates) {
-    rates->gpu = 37; rates->memory = 5;
-    return number(device) == 1 ? NOT_SUPPORTED : OK;
 }
 static int processes(void *device, unsigned int *count, process_t *list) {
     unsigned int room = *count;

@@ -11,7 +11,7 @@ import pytest
 
 READ = """
 import dataclasses, json
-from veil.agent.machine.gpus import NvmlAway, read_nvml
+from veil.agent.machine.nvml import NvmlAway, read_nvml
 try:
     print(json.dumps([dataclasses.asdict(gpu) for gpu in read_nvml()]))
 except NvmlAway as error:
@@ -48,12 +48,9 @@ def test_every_gpu_with_its_usage(library: Path) -> None:
         "name": "Test 0",
         "minor": 4,
         "memory_bytes": 16 << 30,
-        "memory_used_bytes": 0,
-        "busy_percent": 37,
         "pids": [4711],
     }
-    assert (second["uuid"], second["memory_used_bytes"], second["pids"]) == ("GPU-00000001", 1 << 30, [])
-    assert second["busy_percent"] == 0, "one that does not count that"
+    assert (second["uuid"], second["pids"]) == ("GPU-00000001", [])
 
 
 def test_a_driver_that_is_older_than_the_binding(library: Path, tmp_path: Path) -> None:

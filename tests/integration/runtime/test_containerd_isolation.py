@@ -4,7 +4,6 @@ import asyncio
 import io
 import json
 import os
-import stat
 import subprocess
 import tarfile
 from collections.abc import AsyncIterator, Callable, Mapping
@@ -288,28 +287,6 @@ def with_config(archive: Path, target: Path, *, more_layers: int = 0, **changes:
             entry.size = len(data)
             tar.addfile(entry, io.BytesIO(data))
     return target
-
-
-@pytest.mark.parametrize(("mode", "outside"), [(0o600, 0), (0o666, FIRST)])
-async def test_devices_that_are_given(
-    runtime: ContainerdRuntime, spec: ContainerSpec, tmp_path: Path, mode: int, outside: int
-) -> None:
-    """A node of a device that containers may not use otherwise: it is there under its path and may be opened."""
-    given, number = tmp_path / "nvidia0", os.stat("/dev/fuse").st_rdev if Path("/dev/fuse").exists() else os.makedev(10, 200)
-    try:
-        os.mknod(given, stat.S_IFCHR | 0o600, number)
-        given.chmod(mode)
-    except PermissionError:
-        pytest.skip("this sandbox makes no device nodes")
-    await started(runtime, replace(spec, devices=(given,)))
-    assert os.stat(f"/proc/{(await runtime.state('jail')).pid}").st_uid == outside
-    numbers = f"{os.major(number):x}:{os.minor(number):x}"
-    assert await ask(runtime, f"test -c {given} && stat -c '%t:%T' {given}") == (0, numbers)
-    assert "not permitted" not in (await ask(runtime, f"head -c 0 {given}"))[1]
-    with pytest.raises(ContainerFailed, match="not a character device"):
-        await runtime.create(replace(spec, id="other", devices=(tmp_path,)))
-    with pytest.raises(ContainerFailed, match="No such file"):
-        await runtime.create(replace(spec, id="other", devices=(tmp_path / "nvidia1",)))
 
 
 async def test_programs_see_their_own_limits(runtime: ContainerdRuntime, spec: ContainerSpec) -> None:

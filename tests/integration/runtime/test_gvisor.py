@@ -14,6 +14,7 @@ from veil.errors import Conflict, ContainerFailed
 from veil.runtime.classes import GVISOR_OVERHEAD_BYTES
 from veil.runtime.containerd import ContainerdRuntime
 from veil.runtime.daemon import PrivateContainerd
+from veil.runtime.devices import Devices
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.runtime.machine.leftovers import cgroup_members, cgroup_roots
 from veil.runtime.machine.mounts import mounts, unmount
@@ -80,7 +81,7 @@ async def test_a_container_has_a_kernel_of_its_own(
 
 async def test_what_it_does_not_have_is_refused_by_name(runtime: ContainerdRuntime, spec: ContainerSpec) -> None:
     with pytest.raises(Conflict, match="gvisor gives containers no GPU"):
-        await runtime.create(replace(spec, devices=(Path("/dev/null"),)))
+        await runtime.create(replace(spec, devices=Devices()))
     with pytest.raises(ContainerFailed, match="no runtime class kata"):
         await runtime.create(replace(spec, runtime_class="kata"))
     assert await runtime.list() == []

@@ -180,7 +180,7 @@ NetworkUnavailable:
 PortTaken:
   - tests/unit/agent/network/test_networks.py::test_a_port_is_one_instances
 GpuUnavailable:
-  - tests/unit/agent/machine/test_gpus.py::test_what_cannot_be_had_is_said
+  - tests/unit/agent/machine/test_gpus.py::test_each_gpu_goes_to_one_container_also_after_a_restart
 BackoffLimitExceeded:
   - tests/unit/agent/test_tries.py::test_what_failed_is_tried_as_often_as_it_may
 PodFailurePolicy:
@@ -225,7 +225,7 @@ Disk:
   - tests/unit/agent/machine/test_evictions.py::test_the_disk_runs_short
 GPUs:
   - tests/unit/agent/machine/test_gpus.py::test_each_gpu_goes_to_one_container_also_after_a_restart
-  - tests/unit/agent/machine/test_gpus.py::test_a_gpu_that_somebody_else_computes_on_is_not_ours_to_give
+  - tests/unit/agent/machine/test_gpus.py::test_a_gpu_that_another_program_computes_on_is_not_given
 Images:
   - tests/integration/runtime/test_registry_pull.py::test_a_token_for_a_login
   - tests/integration/runtime/test_registry_pull.py::test_an_image_of_one_callers_login_is_no_others

@@ -29,7 +29,7 @@ The machine's network and ports:
 Network destinations:
   - tests/integration/agent/test_isolation.py::test_an_instance_reaches_its_namespace_and_the_internet_and_nothing_else
 Devices:
-  - tests/integration/runtime/test_containerd_isolation.py::test_devices_that_are_given
+  - tests/integration/runtime/guests/test_gpus.py::test_a_container_has_its_gpu_with_the_driver_and_no_other
   - tests/integration/runtime/test_containerd_isolation.py::test_what_is_refused
 Memory:
   - tests/integration/runtime/guests/test_guest_view.py::test_the_owners_containers_run_out_of_their_own_memory

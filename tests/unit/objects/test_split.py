@@ -13,7 +13,6 @@ from msgspec.structs import replace
 from veil.errors import ManifestInvalid
 from veil.kube_rules.quantity import QUANTITY_MAX_CHARS, format_bytes, format_cpu
 from veil.manifest.validation.validate import default, read, validate_object
-from veil.manifest.values.container_resources import PARSERS
 from veil.objects.split import ObjectParts, join, split
 from veil.types import Figures
 from veil.wire.codec import ExtensibleMessage, decode, encode
@@ -155,7 +154,7 @@ def test_written_words_that_are_not_what_is_reserved_are_not_shown(said: dict[st
 
 @pytest.mark.parametrize("count", [1, 23, 32])
 def test_the_length_of_sealed_resources_says_nothing_about_figures(count: int) -> None:
-    widest = dict.fromkeys(PARSERS, "0" * (QUANTITY_MAX_CHARS - 14) + "9" * 14)
+    widest = dict.fromkeys(("cpu", "memory", "ephemeral-storage", "nvidia.com/gpu"), "0" * (QUANTITY_MAX_CHARS - 14) + "9" * 14)
     lengths = set()
     for resources in ({}, {"requests": {"cpu": "1"}}, {"requests": widest, "limits": widest}):
         obj = example("hello.yaml")

@@ -1,201 +1,178 @@
-"""Finds this machine's GPUs through NVIDIA's management library (NVML), and knows which container has which.
+"""Gives containers whole GPUs, and knows which container has which.
 
-The library belongs to the driver and is loaded when the node looks, so that a driver that comes later is found. Without it there
-are no GPUs here: that is said, and is no error. A GPU goes to one container as a whole; which ones a container has stands in its
-labels, so a later agent finds them where they are. One that a process outside of Veil uses is not offered.
-Source: the NVML API reference, r535.
+That stands in the containers' labels, so a later agent finds it there. A GPU that a process outside of Veil uses is not offered.
 """
 
 import asyncio
-import ctypes
-import logging
-from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass, replace
-from pathlib import Path
-from typing import Any
+import hashlib
+from collections import Counter
+from collections.abc import Awaitable, Callable, Sequence, Set
+from dataclasses import replace
+from typing import NamedTuple
 
 import psutil
 
-from veil.errors import Conflict, NotFound
+from veil.agent.machine.gpu_choice import assign, free_for
+from veil.agent.machine.gpu_inventory import Edits, Gpu, Inventory
+from veil.agent.plan.keys import LABEL_NODE, GpuRequest, owner_of
+from veil.errors import Conflict
+from veil.runtime.devices import Devices
 from veil.runtime.isolation import VISIBLE_GPUS
-from veil.runtime.ports import ContainerSpec, Runtime
-
-log = logging.getLogger(__name__)
+from veil.runtime.ports import Container, ContainerSpec, ContainerState, Runtime
+from veil.types import Figures, ReplicaKey
 
 PERIOD_S = 10.0
-LIBRARY = "libnvidia-ml.so.1"
+
 LABEL_GPUS = "veil.dev/gpus"
-"""This label of a container lists the UUIDs of its GPUs, with commas."""
+"""This label of a container lists the ids of its GPUs, with commas."""
 
-CONTROL_DEVICES = ("nvidiactl", "nvidia-uvm", "nvidia-uvm-tools", "nvidia-modeset")
-"""CUDA opens these beside a GPU's own device, as far as the driver has made them."""
+_LABEL_HOLDER = "veil.dev/gpus-of"
+_LABEL_EDITS = "veil.dev/gpu-edits"
+"""These labels have the replica to which the GPUs were promised, and a digest of what came with them."""
+
+_OPEN_TO_ALL = 0o006
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Gpu:
-    """One GPU now. ``minor`` is the number of its device, ``pids`` are the processes that compute on it."""
+class _Use(NamedTuple):
+    """One container's GPUs, and the text of their holder's key."""
 
-    uuid: str
-    name: str
-    minor: int
-    memory_bytes: int
-    memory_used_bytes: int
-    busy_percent: int
-    pids: tuple[int, ...] = ()
+    container: str
+    holder: str
+    ids: frozenset[str]
 
 
 class Gpus:
-    """Gives containers the GPUs that were seen at the last :meth:`sync`, which is level-triggered.
+    """Decides on the GPUs that ``find`` returned at the last :meth:`sync`, which is level-triggered.
 
-    ``devices`` is where device nodes are.
+    ``promised`` returns the requests of all replicas that the node has accepted, and ``share`` what it lends.
     """
 
-    def __init__(self, runtime: Runtime, *, devices: Path = Path("/dev"), read: Callable[[], list[Gpu]] | None = None) -> None:
+    def __init__(
+        self,
+        runtime: Runtime,
+        find: Callable[[], Inventory] = Inventory,
+        *,
+        promised: Callable[[], Sequence[GpuRequest]] = tuple,
+        share: Callable[[], Figures | None] = lambda: None,
+    ) -> None:
         self._runtime = runtime
-        self._devices = devices
-        self._read = read or read_nvml
-        self._seen: tuple[Gpu, ...] = ()
-        self._ours: set[str] = set()
+        self._find = find
+        self._promised = promised
+        self._share = share
+        self._uses: list[_Use] = []
+        self._starting: dict[str, float] = {}
+        """When each container that may start again has ended. Until it ends once more, it has its GPUs."""
         self._giving = asyncio.Lock()
-        self.problem = ""
-        """Why no GPU is offered although there are some; empty when there are none, or all is well."""
+        self.inventory = Inventory()
 
     async def sync(self) -> None:
-        """Looks at the GPUs, and at which of them containers have.
+        """Looks at the GPUs, and at which of them containers have. Raises VeilError when the runtime does not answer."""
+        async with self._giving:
+            await self._look()
 
-        Raises VeilError when the runtime does not say who has which.
-        """
-        await asyncio.to_thread(self._look)
-        if self._seen:
-            self._ours = await self._assigned()
+    async def _look(self) -> None:
+        self.inventory = await asyncio.to_thread(self._find)
+        if self.inventory.gpus:
+            containers = [container for container in await self._runtime.list() if LABEL_GPUS in container.labels]
+            promised = {request.holder for request in self._promised()}
+            self._starting = dict(self._starting.items() & {(container.id, container.finished_s) for container in containers})
+            self._uses = [_use_of(container) for container in containers if self._keeps_gpus(container, promised)]
 
-    def _look(self) -> None:
-        nodes = [path for path in self._devices.glob("nvidia[0-9]*") if path.name[6:].isdecimal()]
-        try:
-            self._seen, self.problem = tuple(self._read()), ""
-        except NvmlAway as error:
-            self._seen, self.problem = (), f"there are device nodes of GPUs, but {error}" if nodes else ""
-
-    @property
-    def seen(self) -> tuple[Gpu, ...]:
-        return self._seen
+    def _keeps_gpus(self, container: Container, promised: Set[ReplicaKey]) -> bool:
+        """True unless it has ended and its Instance has no promise. Finished Jobs and tasks stay for their logs."""
+        has_ended = container.state in (ContainerState.EXITED, ContainerState.UNKNOWN)
+        return not has_ended or container.id in self._starting or _instance_of(container) in promised
 
     @property
     def usable_count(self) -> int:
         """How many GPUs are this node's to give, given or not."""
-        return sum(1 for gpu in self._seen if gpu.uuid in self._ours or not _is_others(gpu))
+        return len(self._usable())
 
-    async def give(self, spec: ContainerSpec, count: int, create: Callable[[ContainerSpec], Awaitable[None]]) -> None:
-        """Calls ``create`` for the container with ``count`` GPUs of its own.
+    def can_promise(self, request: GpuRequest) -> bool:
+        """True if one more replica would get its GPUs. Those of replicas that have ended count as free."""
+        others = [other for other in self._promised() if other.holder != request.holder]
+        requests = self._unmet([*others, request])
+        return len(assign(requests, self._free([*others, request]))[-1]) == requests[-1].gpu_count
 
-        Guests get the first ones and the owner the last, or a guest's GPU would show how many the owner uses.
-        Raises NotFound where there are none at all, Conflict where too few are left, and what ``create`` raises.
-        """
+    async def give(self, spec: ContainerSpec, request: GpuRequest, create: Callable[[ContainerSpec], Awaitable[None]]) -> None:
+        """Calls ``create`` for the container with GPUs of its own. Raises Conflict if too few are free, and what that raises."""
         async with self._giving:
-            chosen = self._choose(count, await self._assigned(), own=not spec.guest)
-            uuids = ",".join(gpu.uuid for gpu in chosen)
-            devices = await asyncio.to_thread(self._device_nodes, chosen)
-            env = {**spec.env, VISIBLE_GPUS: uuids}
-            await create(replace(spec, devices=devices, env=env, labels={**spec.labels, LABEL_GPUS: uuids}))
+            await self._look()
+            promised = self._promised()
+            others = [other for other in self._unmet(promised) if other.holder != request.holder]
+            free = {guest: [gpu for gpu in gpus if not self._holder_of(gpu)] for guest, gpus in self._free(promised).items()}
+            chosen = assign([request, *others], free)[0]
+            if len(chosen) < request.gpu_count:  # its tenant reads this, so it says nothing of the machine
+                raise Conflict(
+                    "this node has fewer free GPUs than the instance asks for", hint="its operator sees them with `veil doctor`"
+                )
+            chosen.sort(key=self.inventory.gpus.index)
+            ids = frozenset(id for gpu in chosen for id in gpu.ids)
+            labels = {LABEL_GPUS: ",".join(sorted(ids)), _LABEL_HOLDER: request.holder.text, _LABEL_EDITS: _digest(chosen)}
+            await create(replace(with_gpus(spec, chosen), labels={**spec.labels, **labels}))
+            self._uses.append(_Use(spec.id, request.holder.text, ids))
 
-    async def _assigned(self) -> set[str]:
-        """The GPUs that containers have."""
-        listed = [one.labels.get(LABEL_GPUS, "") for one in await self._runtime.list()]
-        return {uuid for text in listed for uuid in text.split(",") if uuid}
+    async def may_start(self, id: str) -> bool:
+        """Keeps a container's GPUs for its start. False if it has to be made again, because they or their driver have changed."""
+        async with self._giving:
+            await self._look()
+            container = await self._runtime.state(id)
+            own = _use_of(container)
+            digest = _digest([gpu for gpu in self.inventory.gpus if gpu.ids & own.ids])
+            is_taken = any(use.ids & own.ids for use in self._uses if use.container != id)
+            if is_taken or container.labels.get(_LABEL_EDITS, digest) != digest:
+                return False
+            self._starting[id] = container.finished_s
+            return True
 
-    def _choose(self, count: int, taken: set[str], *, own: bool) -> tuple[Gpu, ...]:
-        if not self._seen:
-            raise NotFound(
-                "this node finds no GPU" + (f": {self.problem}" if self.problem else f" ({LIBRARY} is not there)"),
-                hint="install NVIDIA's driver with its libraries, or run it elsewhere",
-            )
-        free = [gpu for gpu in self._seen if gpu.uuid not in taken and not _is_others(gpu)]
-        if len(free) < count:
-            raise Conflict(
-                "this node has fewer free GPUs than the instance asks for", hint="nvidia-smi shows which processes use them"
-            )
-        return tuple(free[len(free) - count :] if own else free[:count])
+    def _holder_of(self, gpu: Gpu) -> str:
+        return next((use.holder for use in self._uses if use.ids & gpu.ids), "")
 
-    def _device_nodes(self, gpus: Sequence[Gpu]) -> tuple[Path, ...]:
-        """What a container needs to use them. Raises NotFound when a GPU's own is missing."""
-        own = [self._devices / f"nvidia{gpu.minor}" for gpu in gpus]
-        if missing := [path for path in own if not path.exists()]:
-            raise NotFound(f"there is no device node {missing[0]}", hint="run nvidia-modprobe, or nvidia-smi once")
-        control = [self._devices / name for name in CONTROL_DEVICES]
-        return (*own, *(path for path in control if path.exists()))
+    def _usable(self) -> list[Gpu]:
+        return [gpu for gpu in self.inventory.gpus if self._holder_of(gpu) or not any(map(psutil.pid_exists, gpu.pids))]
 
+    def _unmet(self, promised: Sequence[GpuRequest]) -> list[GpuRequest]:
+        """Returns the requests without the GPUs that their containers already have."""
+        held = Counter(map(self._holder_of, self.inventory.gpus))
+        return [request._replace(gpu_count=max(0, request.gpu_count - held[request.holder.text])) for request in promised]
 
-class NvmlAway(Exception):
-    """The library is not there, or its driver is not."""
-
-
-def read_nvml() -> list[Gpu]:
-    """Returns every GPU. Raises NvmlAway. Blocks for some milliseconds."""
-    try:
-        ctypes.CDLL(LIBRARY)  # first, because most machines have none, and the binding takes 2 MB
-    except OSError as error:
-        raise NvmlAway(f"{LIBRARY} is not there") from error
-    nvml = _binding()
-    try:
-        nvml.nvmlInit()
-        try:
-            handles = [nvml.nvmlDeviceGetHandleByIndex(index) for index in range(nvml.nvmlDeviceGetCount())]
-            return [gpu for gpu in map(_read_one, handles) if gpu is not None]
-        finally:
-            nvml.nvmlShutdown()
-    except nvml.NVMLError as error:
-        raise NvmlAway(f"NVML says: {error}") from error
+    def _free(self, promised: Sequence[GpuRequest]) -> dict[bool, list[Gpu]]:
+        """Returns the GPUs that none of these replicas has, for guests and for the owner."""
+        gpus, is_guest, share = self._usable(), {request.holder.text: request.guest for request in promised}, self._share()
+        held = {gpu.name: is_guest[holder] for gpu in gpus if (holder := self._holder_of(gpu)) in is_guest}
+        return {guest: free_for(gpus, held, None if share is None else share.gpu_count, guest=guest) for guest in (True, False)}
 
 
-def _read_one(handle: Any) -> Gpu | None:
-    """None for one that has failed: it has fallen off the bus, or hangs."""
-    nvml = _binding()
-    try:
-        memory = nvml.nvmlDeviceGetMemoryInfo(handle)
-        return Gpu(
-            uuid=_text(nvml.nvmlDeviceGetUUID(handle)),
-            name=_text(nvml.nvmlDeviceGetName(handle)),
-            minor=int(nvml.nvmlDeviceGetMinorNumber(handle)),
-            memory_bytes=int(memory.total),
-            memory_used_bytes=int(memory.used),
-            busy_percent=_or_zero(lambda: nvml.nvmlDeviceGetUtilizationRates(handle).gpu),
-            pids=_pids(handle),
-        )
-    except nvml.NVMLError as error:
-        log.warning("a GPU does not answer and is not offered: %s", error)
-        return None
+def _instance_of(container: Container) -> ReplicaKey | None:
+    return owner_of(container.labels, container.labels.get(LABEL_NODE, ""))
 
 
-def _pids(handle: Any) -> tuple[int, ...]:
-    """Returns the processes that compute on a GPU. Older drivers have the question in its second version alone."""
-    nvml = _binding()
-    try:
-        found = nvml.nvmlDeviceGetComputeRunningProcesses_v3(handle)
-    except nvml.NVMLError_FunctionNotFound:
-        found = nvml.nvmlDeviceGetComputeRunningProcesses_v2(handle)
-    return tuple(int(process.pid) for process in found)
+def _use_of(container: Container) -> _Use:
+    """A container of 0.8.0 has only UUIDs, and is its own Instance's."""
+    key = _instance_of(container)
+    holder = container.labels.get(_LABEL_HOLDER) or (key.text if key else container.id)
+    return _Use(container.id, holder, frozenset(container.labels.get(LABEL_GPUS, "").split(",")))
 
 
-def _or_zero(read: Callable[[], int]) -> int:
-    """Not every GPU counts how busy it is."""
-    nvml = _binding()
-    try:
-        return int(read())
-    except nvml.NVMLError:
-        return 0
+def _digest(gpus: Sequence[Gpu]) -> str:
+    return hashlib.sha256(repr([(gpu.common, gpu.edits) for gpu in gpus]).encode()).hexdigest()[:32]
 
 
-def _binding() -> Any:
-    """NVIDIA's module, which has no types; it loads the library only when it is initialised."""
-    import pynvml
+def with_gpus(spec: ContainerSpec, gpus: Sequence[Gpu]) -> ContainerSpec:
+    """Returns the container with all that these GPUs bring. A later edit replaces one of the same path or variable.
 
-    return pynvml
-
-
-def _text(value: str | bytes) -> str:
-    return value.decode() if isinstance(value, bytes) else value
-
-
-def _is_others(gpu: Gpu) -> bool:
-    """True if a process uses the GPU; asked only of GPUs that none of our containers has."""
-    return any(psutil.pid_exists(pid) for pid in gpu.pids)
+    Its user joins the groups of nodes that are not open to all, because no tenant knows another machine's group ``render``.
+    """
+    edits: list[Edits] = list(dict.fromkeys(edit for gpu in gpus for edit in (gpu.common, gpu.edits)))
+    devices = Devices(
+        names=tuple(name for edit in edits for name in edit.devices.names),
+        nodes=tuple({node.path: node for edit in edits for node in edit.devices.nodes}.values()),
+        mounts=tuple({mount.destination: mount for edit in edits for mount in edit.devices.mounts}.values()),
+        hooks=tuple(hook for edit in edits for hook in edit.devices.hooks),
+    )
+    env = dict(line.partition("=")[::2] for edit in edits for line in edit.env)
+    if not devices.names:  # an operator without a CDI file may have NVIDIA's runtime, which goes by this variable
+        env[VISIBLE_GPUS] = ",".join(gpu.name for gpu in gpus)
+    groups = [*spec.groups, *(group for edit in edits for group in edit.groups)]
+    groups += [node.gid for node in devices.nodes if node.gid and node.mode & _OPEN_TO_ALL != _OPEN_TO_ALL]
+    return replace(spec, devices=devices, env={**spec.env, **env}, groups=tuple(dict.fromkeys(groups)))

@@ -9,11 +9,12 @@ import hashlib
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, NamedTuple
 
 from veil.agent.volumes.directories import ClaimDirectory
 from veil.types import Generation, ObjectId, ReplicaKey
 from veil.wire.aliases import Aliases, public_name_in
+from veil.wire.needs import GpuWish
 from veil.wire.objects import Resources
 
 LABEL_NODE = "veil.dev/node"
@@ -48,6 +49,8 @@ class DesiredInstance:
     workload: str
     spec: Mapping[str, Any]
     resources: Resources
+    slot: ReplicaKey | None = None
+    """The slot in whose room it runs, if it is a task."""
     aliases: Aliases = field(default_factory=dict)
     """What the chain calls the workload and the objects that it refers to, where their names are hidden."""
     uid: str = ""
@@ -82,6 +85,16 @@ class DesiredInstance:
     def alias(self) -> str:
         """Returns what other nodes call the workload; empty if its name is public."""
         return public_name_in(self.aliases, "Workload", self.workload) if self.aliases else ""
+
+
+class GpuRequest(NamedTuple):
+    """Holds the GPUs that a replica, or one container of it, asks for."""
+
+    holder: ReplicaKey
+    """The replica to which the node has promised them. That of a task is its slot."""
+    wish: GpuWish
+    gpu_count: int
+    guest: bool
 
 
 def container_id(key: ReplicaKey, container: str) -> str:

@@ -12,7 +12,7 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Any
 
-from veil.agent.plan.keys import PAUSE, DesiredInstance, container_id, container_labels
+from veil.agent.plan.keys import PAUSE, DesiredInstance, GpuRequest, container_id, container_labels
 from veil.agent.plan.lifecycle import Hook, HookAction, hook_of
 from veil.agent.plan.names import names_of
 from veil.agent.plan.network_spec import Network, aliases_of, network_of
@@ -65,7 +65,7 @@ class Planned:
     """The digest of all that the container is made from: with another one it has to be replaced."""
     disk_bytes: int = 0
     """What it may hold of the node's disk; 0 = no limit."""
-    gpu_count: int = 0
+    gpus: GpuRequest | None = None
     pull: PullPolicy | None = None
     """The template's imagePullPolicy; None where it has none."""
     probes: Probes = Probes()
@@ -399,12 +399,13 @@ def _planned(container: Mapping[str, Any], shared: _Shared) -> Planned:
         sysctls=sysctls_of(desired.spec),
         labels=container_labels(desired.key, name, node=node, grace_s=shared.grace_s, spec_digest=digest, sidecar=sidecar),
     )
+    gpus = GpuRequest(desired.slot or desired.key, desired.resources.gpu, limits.gpu_count, spec.guest)
     return Planned(
         name=name,
         spec=spec,
         digest=digest,
         disk_bytes=limits.disk_bytes,
-        gpu_count=limits.gpu_count,
+        gpus=gpus if gpus.gpu_count else None,
         pull=PullPolicy(container["imagePullPolicy"]) if "imagePullPolicy" in container else None,
         probes=probes_of(container),
         post_start=hook_of(container, Hook.POST_START),

@@ -19,6 +19,7 @@ from veil.manifest.schemas import API_VERSION
 from veil.manifest.sidecars import lasting
 from veil.manifest.steering import common_place, places_of
 from veil.manifest.validation.validate import default
+from veil.manifest.values.gpus import wish_of, with_wish
 from veil.objects.canonical import Admitted
 from veil.objects.split import split
 from veil.types import Obj
@@ -82,4 +83,5 @@ def _bare(template: Obj) -> Obj:
         {"name": f"c{number}", "image": NO_IMAGE, "resources": container.get("resources", {})}
         for number, container in enumerate(lasting(template))
     ]
-    return {"containers": containers} | ({"runtimeClass": name} if (name := class_of(template)) else {})
+    runtime_class = {"runtimeClass": name} if (name := class_of(template)) else {}
+    return with_wish({"containers": containers} | runtime_class, wish_of(template))

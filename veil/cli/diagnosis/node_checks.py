@@ -105,6 +105,9 @@ ADVICE_BY_REASON = {
     "run `xfs_repair` on that file while the node is stopped",
     "GuestsOnHostDisk": "they began before the share, or the node's log says why a claim did not move; ask their owners to "
     "stop and start them, or drain the node",
+    "NoCdiFile": "install NVIDIA's Container Toolkit, and run `nvidia-ctk cdi generate --output=/var/run/cdi/nvidia.yaml` "
+    "(docs/how-to/use-gpus.md)",
+    "CdiInvalid": "write that file again with its vendor's tool, correct it or remove it (docs/how-to/use-gpus.md)",
     "NftMissing": "install nftables; until then others' instances get no network here, and this operator's share a bridge",
     "HaproxyMissing": "install haproxy; until then no Ingress of this operator's namespaces is served here",
     "SitePortTaken": "stop the program that uses the port, or set VEIL_SITE_PORTS and forward the ports at the router",
@@ -136,7 +139,7 @@ _IN_CLUSTER = "RoomHeld"
 """Only a node that runs in a Kubernetes cluster has this condition."""
 _ISOLATED = "Isolated"
 
-_IN_PART = ("BySome", "LoginNotShared", "NoNotice")
+_IN_PART = ("BySome", "LoginNotShared", "NoCdiFile", "NoNotice")
 """With these reasons a condition is True, and should not be left so."""
 
 _OTHERS = "Reachable"

@@ -151,7 +151,7 @@ def _figures(draft: ServiceDraft, kind: str, figures: Obj) -> None:
         if count == "all":
             count = 1
             draft.remarks.append("deploy: one GPU, although the file asks for all; set the number")
-        draft.restrict("limits", {"nvidia.com/gpu": int(count)})
+        draft.restrict("limits", {"amd.com/gpu" if device.get("driver") == "amd" else "nvidia.com/gpu": int(count)})
 
 
 def _user(draft: ServiceDraft, value: Any) -> None:

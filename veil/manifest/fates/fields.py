@@ -263,7 +263,10 @@ FATES: Mapping[str, Fate] = {
     for key, fate in fates.items()
 }
 
-OTHER_RESOURCE = Fate(Treatment.REFUSED, "nodes offer only cpu, memory, ephemeral-storage and nvidia.com/gpu: remove it")
+OTHER_RESOURCE = Fate(
+    Treatment.REFUSED,
+    "nodes offer only cpu, memory, ephemeral-storage and GPUs: remove it, or write nvidia.com/gpu, amd.com/gpu or intel.com/gpu",
+)
 """Huge pages and devices have this fate."""
 
 

@@ -24,7 +24,7 @@ from veil.manifest.kubernetes.pods import (
 from veil.manifest.kubernetes.spreading import OwnPods
 from veil.manifest.schemas import API_VERSION, Schema
 from veil.manifest.sidecars import SMALLER, larger, unlike
-from veil.manifest.values import organisations
+from veil.manifest.values import gpus, organisations
 from veil.manifest.values.located import Path
 from veil.types import LABEL_WORKLOAD, Obj
 
@@ -39,6 +39,8 @@ ANNOTATED: Mapping[str, tuple[tuple[str, ...], object]] = {
     "veil.dev/network": (("template", "network"), "bridge"),
     "veil.dev/fencing": (("template", "fencing"), None),
     "veil.dev/runtime-class": (("template", "runtimeClass"), None),
+    "veil.dev/gpu-model": (("template", "gpuModel"), None),
+    "veil.dev/gpu-memory": (("template", "gpuMemory"), None),
 }
 """Kubernetes' kinds have these fields of a Workload's spec as annotations; each has a value without one (None: left out).
 
@@ -163,7 +165,7 @@ class PodOwner(NamedTuple):
         held = {"placement": placement, "template": template, "confidential": spec.pop("confidential", False)}
         for name, (path, otherwise) in ANNOTATED.items():
             value = _pop(held, path)
-            meaningless = path[0] == "template" and (not template or template.get("hostNetwork"))
+            meaningless = path[0] == "template" and (not template or (template.get("hostNetwork") and path[1] not in gpus.FIELDS))
             if (value != otherwise or name in kept.defaults) and not meaningless:
                 notes[name] = _LEFT_OUT if value is None else as_annotation(value)
         if spec.pop("together", False) or kept.wishes.get("together") is False:

@@ -221,7 +221,7 @@ def template_schema(workload: Schema) -> Schema:
     template, placement = dict(fields["template"]["properties"]), fields["placement"]["properties"]
     metadata, rules = template.pop("metadata"), template.pop(POD_RULES)["properties"]
     template |= {name: rules[name] for name in NAMING}
-    for name in ("network", "fencing", "runtimeClass", "backoffLimit", "taskPool"):
+    for name in ("network", "fencing", "runtimeClass", "backoffLimit", "taskPool", "gpuModel", "gpuMemory"):
         del template[name]
     for kind in ("containers", "initContainers"):
         items = template[kind]["items"]

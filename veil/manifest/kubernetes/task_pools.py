@@ -43,7 +43,7 @@ starts; the empty slot moves, unless a claim holds it.
 If the home node is lost with its disk, remove it from homePeers: the next node then accepts new tasks."""
 
 _NO_IMAGE = "veil.dev/slot"
-_OF_TEMPLATE = ("volumes", "runtimeClassName")
+_OF_TEMPLATE = ("volumes", "runtimeClassName", "gpuModel", "gpuMemory")
 
 
 class _Bound(NamedTuple):
@@ -178,7 +178,7 @@ def schema() -> schemas.Schema:
         "slot": requests | {"description": "What one slot reserves. Tasks share it by their own requests."},
         "volumes": template["volumes"] | {"description": "The claims, datasets and directories of nodes that tasks may mount."},
         "image": {"type": "string", "description": "With a dataset: an image that its site has approved. No slot runs it."},
-        "runtimeClassName": template["runtimeClassName"],
+        **{name: template[name] for name in ("runtimeClassName", "gpuModel", "gpuMemory")},
         "placement": {**spec["placement"], "description": "Where slots go. Public."},
     }
     properties = whole["properties"] | {

@@ -8,6 +8,7 @@ from typing import Any
 
 from veil.errors import FieldError
 from veil.manifest.kubernetes.forms import fate_of
+from veil.manifest.schemas import has_field
 from veil.manifest.values.located import Located, Path, path_text
 
 SHOWN_MAX_CHARS = 60
@@ -32,7 +33,7 @@ _ARTICLES = {
 def explain(located: Located, path: Path, error: Any) -> Iterator[FieldError]:
     """Yields one schema error as field errors: one for each unknown or missing field."""
     if error.validator == "additionalProperties" and error.validator_value is False:
-        for name in (name for name in error.instance if name not in error.schema.get("properties", {})):
+        for name in (name for name in error.instance if not has_field(error.schema, name)):
             if fate := fate_of(located, (*path, name)):
                 yield located.error((*path, name), f"is not supported: {fate.why}")
                 continue

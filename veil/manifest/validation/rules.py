@@ -2,6 +2,7 @@
 
 import json
 import re
+from collections import Counter
 from collections.abc import Iterator
 from functools import reduce
 from ipaddress import IPv4Address, IPv4Network
@@ -29,7 +30,8 @@ from veil.manifest.sidecars import SMALLER, is_sidecar, larger
 from veil.manifest.steering import PLACES, SPEC_FIELDS, has_data, names_claims
 from veil.manifest.validation.explain import shown
 from veil.manifest.validation.pod_security import template_in
-from veil.manifest.values.container_resources import PARSERS, asked
+from veil.manifest.values import gpus
+from veil.manifest.values.container_resources import asked, parse_figure
 from veil.manifest.values.located import Path
 from veil.types import metadata_of
 from veil.wire.codec import encode
@@ -229,7 +231,7 @@ def _template(template: dict[str, Any], path: Path) -> Iterator[Broken]:
     inits = template.get("initContainers", [])
     yield from _twice([container["name"] for container in containers], (*path, "containers"))
     yield from _inits(inits, {container["name"] for container in containers}, path)
-    totals = dict.fromkeys(PARSERS, 0)
+    totals = Counter[str]()
     for index, container in enumerate(containers):
         yield from _twice([entry["name"] for entry in container.get("env", [])], (*path, "containers", index, "env"))
     for here, container in _lasting(template, path):
@@ -238,13 +240,22 @@ def _template(template: dict[str, Any], path: Path) -> Iterator[Broken]:
         resources = container.get("resources", {})
         yield from _limits(resources, (*here, "resources"))
         for name, value in asked(resources).items():
-            totals[name] += PARSERS[name](value)
+            totals[name] += parse_figure(name, value)
     for name, total in totals.items():
         if total > QUANTITY_MAX:
             yield (*path, "containers"), f"the containers ask for too much {name} together"
+    yield from _gpus(template, path)
     if template.get("shareProcessNamespace") and (template.get("hostPID") or datasets_of(template)):
         yield (*path, "shareProcessNamespace"), "cannot be combined with hostPID or a dataset: remove it"
     yield from _size(template, path)
+
+
+def _gpus(template: dict[str, Any], path: Path) -> Iterator[Broken]:
+    vendors = gpus.vendors_of(template)
+    if len(vendors) > 1:
+        yield (*path, "containers"), f"ask for GPUs of {' and '.join(vendors)}: choose one vendor"
+    for field in () if vendors else sorted(template.keys() & gpus.FIELDS):
+        yield (*path, field), "needs a container that asks for a GPU: add a limit such as nvidia.com/gpu: 1"
 
 
 def _size(template: dict[str, Any], path: Path) -> Iterator[Broken]:
@@ -493,7 +504,7 @@ def remarks(obj: dict[str, Any]) -> Iterator[Broken]:
         resources = container.get("resources", {})
         requests = resources.get("requests") or {}
         for name, value in (resources.get("limits") or {}).items():
-            if name in requests and PARSERS[name](value) > PARSERS[name](requests[name]):
+            if name in requests and parse_figure(name, value) > parse_figure(name, requests[name]):
                 where = ("spec", "template", "containers", index, "resources", "limits", name)
                 yield where, "is above the request: a node sets the limit aside"
     for index, init in enumerate(obj["spec"]["template"].get("initContainers", ()) if obj["kind"] == "Workload" else ()):
@@ -538,7 +549,7 @@ def _zero_limits(obj: dict[str, Any]) -> Iterator[Broken]:
     for kind in ("containers", "initContainers"):
         for index, container in enumerate(template.get(kind, ())):
             for name, value in (container.get("resources", {}).get("limits") or {}).items():
-                if name != "nvidia.com/gpu" and not PARSERS[name](value):
+                if not gpus.is_gpu(name) and not parse_figure(name, value):
                     yield (*where, kind, index, "resources", "limits", name), remark
 
 
@@ -572,7 +583,7 @@ def _unheard_capabilities(template: dict[str, Any]) -> Iterator[Broken]:
 def _limits(resources: dict[str, Any], path: Path) -> Iterator[Broken]:
     requests = resources.get("requests") or {}
     for name, value in (resources.get("limits") or {}).items():
-        if name in requests and PARSERS[name](value) < PARSERS[name](requests[name]):
+        if name in requests and parse_figure(name, value) < parse_figure(name, requests[name]):
             yield (*path, "limits", name), "must not be below the request"
 
 

@@ -10,16 +10,10 @@ from typing import Any
 from veil.errors import InvalidInput
 from veil.kube_rules.quantity import format_bytes, format_cpu, parse_bytes, parse_count, parse_cpu
 from veil.manifest.sidecars import lasting
+from veil.manifest.values.gpus import is_gpu
 from veil.types import Obj
 
-PARSERS: Mapping[str, Callable[[Any], int]] = {
-    "cpu": parse_cpu,
-    "memory": parse_bytes,
-    "ephemeral-storage": parse_bytes,
-    "nvidia.com/gpu": parse_count,
-}
-
-_FORMATS: Mapping[str, Callable[[int], str]] = {"cpu": format_cpu, "nvidia.com/gpu": str}
+_PARSERS: Mapping[str, Callable[[Any], int]] = {"cpu": parse_cpu, "memory": parse_bytes, "ephemeral-storage": parse_bytes}
 
 _SIDES = ("requests", "limits")
 _LISTS = ("containers", "initContainers")
@@ -32,6 +26,15 @@ ByContainer = dict[str, dict[str, dict[str, str]]]
 """The ``resources`` of containers, by their names."""
 
 
+def parse_figure(resource: str, value: Any) -> int:
+    """Returns a quantity of that resource as a number. Raises InvalidInput, and KeyError for an unknown resource."""
+    return parse_count(value) if is_gpu(resource) else _PARSERS[resource](value)
+
+
+def _format_figure(resource: str, figure: int) -> str:
+    return str(figure) if is_gpu(resource) else format_cpu(figure) if resource == "cpu" else format_bytes(figure)
+
+
 def asked(resources: Mapping[str, Any]) -> dict[str, Any]:
     """Returns what a node sets aside for a container with these ``resources``, and gives it: the limit, else the request."""
     return {**(resources.get("requests") or {}), **(resources.get("limits") or {})}
@@ -40,9 +43,9 @@ def asked(resources: Mapping[str, Any]) -> dict[str, Any]:
 def amounts(resources: Mapping[str, Any]) -> dict[str, dict[str, int]]:
     """Returns ``resources`` as numbers. Raises InvalidInput for anything but requests and limits of known resources."""
     try:
-        found = {side: {name: PARSERS[name](value) for name, value in given.items()} for side, given in resources.items()}
+        found = {side: {name: parse_figure(name, value) for name, value in given.items()} for side, given in resources.items()}
     except (AttributeError, KeyError) as error:
-        raise InvalidInput(f"resources are quantities of {', '.join(PARSERS)}") from error
+        raise InvalidInput(f"resources are quantities of {', '.join(_PARSERS)} and GPUs") from error
     if found.keys() - set(_SIDES):
         raise InvalidInput(f"resources are {' and '.join(_SIDES)}")
     return {side: given for side, given in found.items() if given}
@@ -50,7 +53,7 @@ def amounts(resources: Mapping[str, Any]) -> dict[str, dict[str, int]]:
 
 def as_requests(figures: Mapping[str, int]) -> dict[str, dict[str, str]]:
     """Returns ``resources`` that request these figures, each in its shortest form."""
-    requests = {name: _FORMATS.get(name, format_bytes)(figure) for name, figure in figures.items() if figure}
+    requests = {name: _format_figure(name, figure) for name, figure in figures.items() if figure}
     return {"requests": requests} if requests else {}
 
 

@@ -5,7 +5,7 @@ Each returns what is wrong in words (empty for nothing), or a verdict with a rea
 
 from collections.abc import Container
 
-from veil.agent.machine.gpus import LIBRARY, Gpus
+from veil.agent.machine.gpus import Gpus
 from veil.agent.machine.pressure import Pressure, Pressures
 from veil.agent.warnings import InstanceWarnings
 from veil.errors import NotFound
@@ -102,11 +102,21 @@ def check_hours(*, off_duty: bool) -> str | ConditionVerdict:
     )
 
 
-def check_gpus(gpus: Gpus) -> str | ConditionVerdict:
-    """Checks that the machine's GPUs can be counted. A machine without any is well."""
-    if gpus.problem or gpus.seen:
-        return gpus.problem
-    return ConditionVerdict(True, "NoGpus", f"this node offers no GPU: {LIBRARY} finds none, or is not installed")
+def check_gpus(gpus: Gpus) -> ConditionVerdict:
+    """Checks that the machine's GPUs can be given, and lists them. A machine without any is well."""
+    found = gpus.inventory
+    listed = "; ".join(gpu.text for gpu in found.gpus)
+    if found.problems:
+        return ConditionVerdict(
+            False, "CdiInvalid", "; ".join(found.problems) + (f". The node offers {listed}" if listed else "")
+        )
+    if found.driver_problem:
+        return ConditionVerdict(False, "NvmlAway", found.driver_problem)
+    if not found.gpus:
+        return ConditionVerdict(True, "NoGpus", "this node offers no GPU: no CDI file describes one")
+    if any(not gpu.edits.devices.names for gpu in found.gpus):
+        return ConditionVerdict(True, "NoCdiFile", f"containers get NVIDIA's devices without the driver's libraries: {listed}")
+    return ConditionVerdict(True, "Counted", listed)
 
 
 def check_isolation(warnings: InstanceWarnings) -> str | ConditionVerdict:

@@ -19,7 +19,7 @@ from veil.wire.codec import decode, encode
 from veil.wire.objects import Body, Resources, object_id
 from veil.wire.peers.tasks import TaskOrder
 
-RESOURCES = {"cpu_milli": "cpu", "memory_bytes": "memory", "disk_bytes": "ephemeral-storage", "gpu_count": "nvidia.com/gpu"}
+RESOURCES = {"cpu_milli": "cpu", "memory_bytes": "memory", "disk_bytes": "ephemeral-storage", "gpu_count": "GPUs"}
 
 
 def exceeded_resource(room: Figures, sizes: Iterable[Figures]) -> str:
@@ -76,7 +76,8 @@ class SlotTask:
         self._binding = binding_of(order, slot.namespace)
         template, room = template_of(self._binding, partial(decode, kind=Body)), slot.resources.total()
         figures = decode(order.resources, Resources).containers
-        self.asked = Resources(containers={container["name"]: figures[container["name"]] for container in lasting(template)})
+        containers = {container["name"]: figures[container["name"]] for container in lasting(template)}
+        self.asked = Resources(containers=containers, gpu=slot.resources.gpu)
         if missing := unmet_need(dict(slot.spec), template) or exceeded_resource(room, [self.asked.total()]):
             raise ValueError(f"the slot lacks {missing}")
         slot_volumes = {volume["claim"]["name"]: volume for volume in slot.spec.get("volumes", ()) if "claim" in volume}
@@ -96,6 +97,7 @@ class SlotTask:
         return replace(
             slot,
             key=self._binding.key,
+            slot=slot.key,
             workload=self._binding.name,
             aliases={**slot.aliases, **self._binding.aliases},
             spec=self.template,

@@ -1,10 +1,9 @@
 """Measures the machine from which a share is taken. The founding commands use it before the node exists."""
 
 import shutil
-from contextlib import suppress
 
 from veil.agent.machine.capacity import SYSTEM_RESERVE, measure_machine, part_of
-from veil.agent.machine.gpus import NvmlAway, read_nvml
+from veil.agent.machine.gpu_inventory import find_gpus
 from veil.agent.volumes import guest_disk
 from veil.errors import Conflict
 from veil.lending.shares import FREE, LendableMachine, rounded
@@ -15,10 +14,9 @@ from veil.types import Figures
 
 def lendable_machine(settings: NodeSettings) -> LendableMachine:
     """Returns the node's part of its machine, with all GPUs, used or not. Blocks."""
-    directory, gpu_count = settings.directory.absolute(), 0
+    directory = settings.directory.absolute()
     nearest = next(path for path in (directory, *directory.parents) if path.exists())
-    with suppress(NvmlAway):
-        gpu_count = len(read_nvml()) if make_classes(settings).give_gpus else 0
+    gpu_count = len(find_gpus(settings.cdi_dirs).gpus) if make_classes(settings).give_gpus else 0
     size = rounded(part_of(measure_machine(nearest, gpu_count=gpu_count), settings.capacity_share, capacity_limits(settings)))
     spare_bytes = guest_disk.largest_bytes(directory) if settings.runtime == "containerd" else shutil.disk_usage(nearest).free
     return LendableMachine(size=size, most=size.without(SYSTEM_RESERVE), spare_disk_bytes=spare_bytes)

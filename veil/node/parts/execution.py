@@ -140,6 +140,7 @@ def _placement(
                 owners=_allowed_owners(base),
                 accepts=lambda workload: state.guests.admits(workload) and hosting.accepts(workload) and signed.accepts(workload),
                 gives=hosting.gives,
+                has_gpus=hosting.has_gpus,
                 refuses=hosting.refuses,
                 overhead_bytes=base.classes.overhead_bytes,
                 share=hosting.lent,

@@ -13,6 +13,7 @@ from veil.placement.rules.policies import LentShare
 from veil.services.supervisor import CarrierSupervisor
 from veil.types import ObjectId, ReplicaKey
 from veil.wire.needs import MachineNeeds
+from veil.wire.objects import Resources
 from veil.wire.offers import NodeOffers
 from veil.wire.site_rules import SiteRefusal
 
@@ -61,6 +62,10 @@ class Hosting(Protocol):
 
     def gives(self, workload: ObjectId, needs: MachineNeeds) -> bool:
         """True if the workload would have here all that it asks of the machine."""
+        ...
+
+    def has_gpus(self, key: ReplicaKey, resources: Resources) -> bool:
+        """True if the replica would get here the GPUs that it asks for."""
         ...
 
     def refuses(self, workload: ObjectId, needs: MachineNeeds) -> SiteRefusal | None:

@@ -4,7 +4,7 @@ import asyncio
 import logging
 from collections.abc import Callable
 from dataclasses import replace
-from functools import cached_property
+from functools import cached_property, partial
 
 from msgspec import structs
 
@@ -12,10 +12,12 @@ from veil.agent.agent import Agent, AgentSetup
 from veil.agent.machine import gpus, own_use, pressure
 from veil.agent.machine.capacity import INSTANCE_BYTES, CapacityLimits, MachineSize, MeasuredCapacity, disk_in_use_bytes
 from veil.agent.machine.consent import Consent
+from veil.agent.machine.gpu_inventory import find_gpus
 from veil.agent.machine.pressure import Pressure
 from veil.agent.machine.use import Measuring
 from veil.agent.pause import can_pause
 from veil.agent.plan.builds import Builds
+from veil.agent.plan.keys import GpuRequest
 from veil.agent.volumes import guest_claims, guest_disk
 from veil.agent.volumes.data_directories import DataDirectories, KeptData
 from veil.agent.volumes.directories import CLAIMS, Volumes
@@ -52,6 +54,7 @@ from veil.types import Figures, ObjectId, ReplicaKey
 from veil.wire.codec import decode
 from veil.wire.merkle import leaf_hash
 from veil.wire.needs import Feature, MachineNeeds
+from veil.wire.objects import Resources
 from veil.wire.offers import NodeOffers
 from veil.wire.peers.tasks import TASKS
 from veil.wire.placement.rounds import Leaf
@@ -88,7 +91,10 @@ class MachineHosting:
     def __init__(self, base: Foundation, runtime: Runtime, state: ClusterState, images: AllowedImages, circles: Circles) -> None:
         settings, directory = base.settings, base.settings.directory
         self._base, self._runtime = base, runtime
-        self._pressures, self._gpus = pressure.Pressures(runtime, base.clock), gpus.Gpus(runtime)
+        self._pressures = pressure.Pressures(runtime, base.clock)
+        self._gpus = gpus.Gpus(
+            runtime, partial(find_gpus, settings.cdi_dirs), promised=self._promised_gpus, share=lambda: base.lending.share
+        )
         self._own_use = own_use.OwnUse(daemon_socket(settings))
         self._limits, self._owns = LimitReadings(), state.viewpoint.owns
         self._guest_book = state.guests.book
@@ -192,6 +198,17 @@ class MachineHosting:
         if Feature.SHARED_PROCESSES in needs.features and not can_pause(self._runtime):
             return False
         return self._grants.has(workload, needs)
+
+    def has_gpus(self, key: ReplicaKey, resources: Resources) -> bool:
+        return self._gpus.can_promise(self._gpu_request(key, resources))
+
+    def _gpu_request(self, key: ReplicaKey, resources: Resources) -> GpuRequest:
+        return GpuRequest(key, resources.gpu, resources.total().gpu_count, guest=not self._owns(key.object_id))
+
+    def _promised_gpus(self) -> list[GpuRequest]:
+        keys = [key for key, figures in self.capacity.promised().items() if figures.gpu_count]
+        bindings = filter(None, (self._base.journal.bindings.get(*key) for key in keys))  # a kept place has none
+        return [self._gpu_request(binding.key, decode(binding.resources, Resources)) for binding in bindings]
 
     def refuses(self, workload: ObjectId, needs: MachineNeeds) -> SiteRefusal | None:
         return self._datasets.admission.refuses(workload, needs)

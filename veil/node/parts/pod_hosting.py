@@ -23,13 +23,14 @@ from veil.pods.kinds import PODS, QUOTAS
 from veil.pods.namespace import KubernetesNamespace
 from veil.pods.network.networks import PodNetworks
 from veil.pods.network.trial import NOT_ENFORCED, PUBLIC_ADDRESSES, PolicyTrial
-from veil.pods.objects.refusal import refusal
+from veil.pods.objects.refusal import gives_gpus, refusal
 from veil.pods.objects.surroundings import PodSurroundings
 from veil.pods.room import keeper
 from veil.pods.room.capacity import HeldCapacity
 from veil.services.gateway_supervisor import GatewaySupervisor
 from veil.types import ObjectId, ReplicaKey
 from veil.wire.needs import MachineNeeds
+from veil.wire.objects import Resources
 from veil.wire.site_rules import SiteRefusal, SiteRule
 
 RECORDS = "pods"
@@ -86,6 +87,9 @@ class PodHosting:
     def gives(self, workload: ObjectId, needs: MachineNeeds) -> bool:
         own = self._state.viewpoint.owns(workload)
         return not refusal(needs, self._settings.kubernetes, own=own, registry_hosts=self._settings.registry_hosts)
+
+    def has_gpus(self, key: ReplicaKey, resources: Resources) -> bool:
+        return gives_gpus(resources.gpu, self._settings.kubernetes)
 
     def refuses(self, workload: ObjectId, needs: MachineNeeds) -> SiteRefusal | None:
         """A cluster has no datasets: its node has no firewall of its own."""

@@ -8,10 +8,12 @@ from veil.kube_rules.selectors import by_labels
 from veil.manifest.ending import is_to_end
 from veil.manifest.kubernetes.task_pools import POOL
 from veil.manifest.values import organisations
+from veil.manifest.values.gpus import wish_of
 from veil.node.instances.slot_rules import exceeded_resource, unmet_need
 from veil.objects.split import without_figures
 from veil.rollout.runs import LABEL_CRONJOB
 from veil.types import Figures, Obj
+from veil.wire.needs import GpuWish
 
 _PREFERENCES = ("policy", "region", "tolerations")
 
@@ -37,12 +39,18 @@ def selects(pool: Shape, labels: Obj, spec: Obj) -> bool:
     return by_labels(pool.spec["template"][POOL]["selector"])(labels | spec["template"].get("metadata", {}).get("labels", {}))
 
 
+def _has_gpus(pool: GpuWish, task: GpuWish) -> bool:
+    return pool.vendor == task.vendor and task.model in ("", pool.model) and task.memory in ("", pool.memory)
+
+
 def obstacle(pool: Shape, task: Shape) -> str:
     """Returns why no slot of the pool can run the task; empty if each can."""
     if resource := exceeded_resource(pool.size, [task.size]):
         return f"it asks for more {resource} than a slot has"
     if absent := unmet_need(pool.spec["template"], task.spec["template"]):
         return f"the pool lacks {absent}"
+    if task.size.gpu_count and not _has_gpus(wish_of(pool.spec["template"]), wish_of(task.spec["template"])):
+        return "the pool names another vendor, gpuModel or gpuMemory"
     wanted, given = task.spec["placement"], pool.spec["placement"]
     if task.spec.get("everyNode"):
         return "it runs on every node"

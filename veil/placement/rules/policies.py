@@ -10,9 +10,9 @@ import math
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
-from veil.types import Figures, ObjectId
+from veil.types import Figures, ObjectId, ReplicaKey
 from veil.wire.needs import MachineNeeds
-from veil.wire.objects import Envelope
+from veil.wire.objects import Envelope, Resources
 from veil.wire.site_rules import SiteRefusal
 
 NEVER = 1.0
@@ -103,6 +103,8 @@ class Traits:
     """True if the node may run workloads of this one's namespace for now."""
     gives: Callable[[ObjectId, MachineNeeds], bool] = lambda workload, needs: True
     """True if a workload would have here what it asks of the machine (:mod:`veil.manifest.machine_needs`)."""
+    has_gpus: Callable[[ReplicaKey, Resources], bool] = lambda key, resources: True
+    """True if enough GPUs of the vendor, model and memory that a replica asks for are left in its room."""
     refuses: Callable[[ObjectId, MachineNeeds], SiteRefusal | None] = lambda workload, needs: None
     """Returns the rule of this node that refuses a workload's datasets or images. It is asked before anything about room."""
     overhead_bytes: Callable[[Mapping[str, str]], int] = lambda selector: 0

@@ -512,6 +512,8 @@ class Candidate:
     def _has_needs(self, key: ReplicaKey, resources: Resources) -> bool:
         """True if the replica would have here what it asks of the machine, and no other one has its ports."""
         needs = resources.needs
+        if resources.total().gpu_count and not self.local.traits.has_gpus(key, resources):
+            return False
         is_provided = self.local.traits.gives(key.object_id, needs)
         return is_provided and (not needs.ports or self._holdings.ports_besides(key).isdisjoint(needs.ports))
 

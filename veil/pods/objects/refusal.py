@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterator
 
 from veil.pods.objects.images import is_open_to_all
 from veil.settings.groups import KubernetesSettings
-from veil.wire.needs import Feature, MachineNeeds
+from veil.wire.needs import Feature, GpuWish, MachineNeeds
 
 _NEVER_GIVEN: dict[str, str] = {
     Feature.IMAGE_FILES: "a claim of the class image-files",
@@ -28,6 +28,12 @@ def refusal(needs: MachineNeeds, settings: KubernetesSettings, *, own: bool = Fa
     ``own``: its namespace is the operator's. ``registry_hosts``: VEIL_REGISTRY_HOSTS. The words quote nothing of the template.
     """
     return next(_lacking(needs, settings, own, registry_hosts), "")
+
+
+def gives_gpus(wish: GpuWish, settings: KubernetesSettings) -> bool:
+    """True if the cluster's resource is that vendor's, as ``gpu.intel.com/xe`` is Intel's. It cannot choose a model or memory."""
+    domain = settings.gpu_resource.partition("/")[0]
+    return wish.vendor in (domain, ".".join(domain.split(".")[-2:])) and not (wish.model or wish.memory)
 
 
 def _lacking(needs: MachineNeeds, settings: KubernetesSettings, own: bool, registry_hosts: Collection[str]) -> Iterator[str]:

@@ -36,7 +36,7 @@ def escaped(text: str) -> str:
 def env_of(planned: Planned, values: SecretValues, *, node_address: str | None) -> list[Obj]:
     """Returns a container's ``env``. ``node_address`` is None for an Instance without a network. Raises ValueError."""
     given = {**dict.fromkeys(_OF_API_SERVER, ""), **planned.spec.env}
-    if planned.gpu_count:
+    if planned.gpus:
         del given[VISIBLE_GPUS]  # the device plugin sets it
     parts: dict[str, Obj] = {}
     entries = []

@@ -408,7 +408,7 @@ class ContainerdRuntime:
         if self._views is not None and not runs.own_kernel and not spec.host_pid:
             runtime = self._views.add_to(runtime, spec, is_runc=runs.is_runc)
         if self._user_namespaces and may_be_inside and not runs.own_kernel and await asyncio.to_thread(suits, spec, user):
-            runtime = inside(runtime, self._mounts / spec.id)
+            runtime = inside(runtime, self._mounts / spec.id, spec.devices)
         empty = ",".join(key for key, value in spec.labels.items() if not value)
         own = {STDOUT: str(spec.stdout), STDERR: str(spec.stderr), CHAIN: image.chain, MANIFEST: image.digest, EMPTY: empty}
         record = record_of(

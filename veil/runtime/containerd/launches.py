@@ -31,6 +31,9 @@ export XDG_RUNTIME_DIR=/run
 exec "$shim" "$@"
 """
 
+_UNLINK = '[ -L config.json ] && rm config.json && umask 022 && cat "$0" >config.json'
+"""A driver's hooks read the bundle as the container's root, who cannot follow the link. They get the sealed specification."""
+
 
 class Launches:
     """Keeps the specifications of one namespace's tasks below ``home``. Without a ``key`` it seals nothing. Its methods block."""
@@ -70,10 +73,19 @@ class Launches:
                 if not os.access(launcher, os.X_OK):
                     launcher.write_text(_LAUNCHER)
                     launcher.chmod(0o700)
-                (self._specs / id).write_text(json.dumps({**spec, "process": process, "annotations": annotations}))
+                opened = {**spec, "process": process, "annotations": annotations}
+                (self._specs / id).write_text(json.dumps(opened | self._hooks(id, spec)))
         except OSError as error:
             raise ContainerFailed(f"{self._home}: {error.strerror}", hint="run `veil doctor` on the node") from error
         return str(launcher)
+
+    def _hooks(self, id: str, sealed: Mapping[str, Any]) -> dict[str, Any]:
+        """Returns the container's hooks behind one that runs _UNLINK in the bundle; nothing if it has none."""
+        if not (hooks := sealed.get("hooks")):
+            return {}
+        (copy := self._specs / f"{id}+sealed").write_text(json.dumps(sealed))
+        first = {"path": "/bin/sh", "args": ["sh", "-c", _UNLINK, str(copy)], "env": ["PATH=/usr/bin:/bin"]}
+        return {"hooks": hooks | {"createRuntime": [first, *hooks.get("createRuntime", ())]}}
 
     def process_of(self, id: str, spec: Mapping[str, Any]) -> dict[str, Any]:
         """Returns the whole process of a container that runs. It needs no key. Raises ContainerFailed."""
@@ -85,7 +97,8 @@ class Launches:
         return dict(spec["process"])
 
     def forget(self, id: str) -> None:
-        (self._specs / id).unlink(missing_ok=True)
+        for name in (id, f"{id}+sealed"):
+            (self._specs / name).unlink(missing_ok=True)
 
     def close(self) -> None:
         """Unmounts the directory if no container is left. A driver without the key leaves that to the node's."""

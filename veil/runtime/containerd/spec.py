@@ -1,21 +1,20 @@
 """Writes a container's OCI runtime specification: isolated as far as namespaces, capabilities, seccomp and cgroups go.
 
-Pure, but for the numbers of devices. Limits are only lowered, and the score of the kernel's memory killer is only raised: the
+Pure. Limits are only lowered, and the score of the kernel's memory killer is only raised: the
 opposite needs CAP_SYS_RESOURCE, which sandboxes often lack. What changes where root in a container is nobody on the machine is in
 :mod:`veil.runtime.containerd.isolation.user_namespace`.
 Source: OCI runtime specification 1.0.2.
 """
 
-import os
 import posixpath
-import stat
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass
-from pathlib import Path, PurePosixPath
+from pathlib import PurePosixPath
 from typing import Any
 
 from veil.errors import ContainerFailed
 from veil.kube_rules.pod_names import KERNEL_NAME_MAX_CHARS
+from veil.runtime.containerd.devices import with_devices
 from veil.runtime.containerd.isolation.apparmor import apparmor_profile
 from veil.runtime.containerd.isolation.proc_files import processors
 from veil.runtime.containerd.isolation.seccomp import default_profile
@@ -91,7 +90,7 @@ def runtime_spec(
     ]
     if spec.guest and (memory_bytes := spec.memory_bytes or room.memory_bytes):
         mounts = [_sized(mount, memory_bytes) if mount["type"] == "tmpfs" else mount for mount in mounts]
-    return {
+    plain = {
         "ociVersion": "1.0.2",
         "process": _process(spec, image, user, room),
         "root": {"path": "rootfs", "readonly": spec.read_only_root},
@@ -100,9 +99,9 @@ def runtime_spec(
         "linux": {
             "cgroupsPath": cgroup,
             "namespaces": namespaces,
-            "devices": [_device(path) for path in spec.devices],
+            "devices": [],
             "resources": {
-                "devices": _devices(spec.devices),
+                "devices": _device_rules(),
                 **resources(0, spec.memory_bytes, spec.pids or PIDS_DEFAULT),
             },
             "sysctl": {**(OPEN_TO_ALL_USERS if spec.network == "none" else {}), **spec.sysctls},
@@ -111,6 +110,7 @@ def runtime_spec(
             "readonlyPaths": [f"/proc/{name}" for name in _READ_ONLY],
         },
     }
+    return plain if spec.devices is None else with_devices(plain, spec.devices)
 
 
 def _sized(tmpfs: Mapping[str, Any], memory_bytes: int) -> dict[str, Any]:
@@ -174,21 +174,8 @@ def _environment(image: list[str], own: Mapping[str, str]) -> list[str]:
     return [f"{key}={value}" for key, value in {**merged, **own}.items()]
 
 
-def _device(path: Path) -> dict[str, Any]:
-    """Raises ContainerFailed for what is no device."""
-    try:
-        found = path.stat()
-    except OSError as error:
-        raise ContainerFailed(f"device {path}: {error.strerror}", hint="load its driver") from error
-    if not stat.S_ISCHR(found.st_mode):
-        raise ContainerFailed(f"{path} is not a character device", hint="check what created this file")
-    numbers = {"major": os.major(found.st_rdev), "minor": os.minor(found.st_rdev)}
-    return {"path": str(path), "type": "c", **numbers, "fileMode": 0o666, "uid": 0, "gid": 0}
-
-
-def _devices(more: Sequence[Path]) -> list[dict[str, Any]]:
+def _device_rules() -> list[dict[str, Any]]:
     allowed: list[dict[str, Any]] = [{"major": major, "minor": minor} for major, minor in _DEVICES]
-    allowed += [{"major": one["major"], "minor": one["minor"]} for one in map(_device, more)]
     rules = [{"allow": True, "type": "c", "access": "rwm", **device} for device in (*allowed, {"major": _PTY_MAJOR})]
     return [{"allow": False, "access": "rwm"}, *rules]
 

@@ -114,6 +114,9 @@ class DockerRuntime:
         usage = await asyncio.to_thread(psutil.disk_usage, root)
         return DiskSpace(total_bytes=usage.used + usage.free, used_bytes=usage.used)
 
+    async def _reads_cdi(self) -> bool:
+        return bool((await self._connection.call("GET", "/info")).get("CDISpecDirs"))
+
     async def create(self, spec: ContainerSpec) -> Container:
         async with self._locks[check_id(spec.id)]:
             with contextlib.suppress(NotFound):
@@ -121,7 +124,7 @@ class DockerRuntime:
             if spec.not_root and (spec.user or await self._images.user(spec.image)).split(":")[0] in ("", "0", "root"):
                 raise ContainerFailed(f"{spec.image} would run as root", hint="set runAsUser, or use an image with a USER")
             manifest = await self._images.digest(spec.image)
-            body = create_body(spec, self._namespace, manifest)
+            body = create_body(spec, self._namespace, manifest, has_cdi=spec.devices is not None and await self._reads_cdi())
             try:
                 await self._connection.call("POST", "/containers/create", query={"name": self._name(spec.id)}, body=body)
             except NotFound as error:

@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from veil.errors import ContainerFailed
+from veil.runtime.devices import Devices
 from veil.runtime.docker.timestamps import NS_PER_S, nanoseconds
 from veil.runtime.images.reference import parse_reference
 from veil.runtime.isolation import (
@@ -41,7 +42,7 @@ _KEPT_BY_THE_DAEMON = {"Type": "json-file", "Config": {"max-size": "10m", "max-f
 """Output is copied from there at once: what is kept only bridges the node's own restarts."""
 
 
-def create_body(spec: ContainerSpec, namespace: str, manifest: str = "") -> dict[str, Any]:
+def create_body(spec: ContainerSpec, namespace: str, manifest: str = "", *, has_cdi: bool = False) -> dict[str, Any]:
     """Returns the body of a create request; ``manifest`` is what the image's name stands for now.
 
     Raises ContainerFailed for a network of an unknown kind.
@@ -75,9 +76,7 @@ def create_body(spec: ContainerSpec, namespace: str, manifest: str = "") -> dict
                 | ({"BindOptions": {"Propagation": "rslave"}} if one.follows else {})
                 for one in spec.all_mounts
             ],
-            "Devices": [
-                {"PathOnHost": str(path), "PathInContainer": str(path), "CgroupPermissions": "rwm"} for path in spec.devices
-            ],
+            **_devices(spec.devices or Devices(), has_cdi=has_cdi),
             **limits(spec.cpu_milli, spec.memory_bytes, spec.pids or PIDS_DEFAULT),
         },
     }
@@ -93,6 +92,16 @@ def create_body(spec: ContainerSpec, namespace: str, manifest: str = "") -> dict
     if spec.workdir:
         body["WorkingDir"] = spec.workdir
     return body
+
+
+def _devices(devices: Devices, *, has_cdi: bool) -> dict[str, Any]:
+    """A daemon that reads CDI files applies them itself. Any other gets the device nodes alone, because it runs no hooks."""
+    if has_cdi and devices.names:
+        return {"DeviceRequests": [{"Driver": "cdi", "DeviceIDs": list(devices.names)}]}
+    nodes = [
+        {"PathOnHost": node.source, "PathInContainer": node.path, "CgroupPermissions": node.access} for node in devices.nodes
+    ]
+    return {"Devices": nodes}
 
 
 def _port(port: PortMapping) -> str:

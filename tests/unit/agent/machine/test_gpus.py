@@ -1,6 +1,6 @@
-"""GPUs: who has which, who may have one, and what is said where there are none."""
+"""GPUs: which replica may have one, which container has which, and what is said where there are none."""
 
-import asyncio
+import itertools
 import os
 from dataclasses import replace
 from pathlib import Path
@@ -8,129 +8,233 @@ from typing import Any
 
 import pytest
 
-from veil.agent.machine.gpus import LABEL_GPUS, Gpu, Gpus, NvmlAway
-from veil.agent.plan.keys import DesiredInstance
+from tests.doubles.gpus import node, write_nvidia
+from veil.agent.machine.gpu_choice import matches
+from veil.agent.machine.gpu_inventory import Gpu, Inventory, find_gpus
+from veil.agent.machine.gpus import LABEL_GPUS, Gpus
+from veil.agent.machine.nvml import NvidiaCard
+from veil.agent.plan.keys import DesiredInstance, GpuRequest
 from veil.agent.status import GPU_UNAVAILABLE
 from veil.errors import RuntimeUnavailable
-from veil.wire.needs import ContainerResources
+from veil.node.conditions.checks import check_gpus
+from veil.runtime.ports import ContainerSpec
+from veil.types import NOTHING
+from veil.wire.needs import ContainerResources, GpuWish
 from veil.wire.objects import Resources
 
 pytestmark = pytest.mark.looptime
 
-
-class Library:
-    """What a test lets NVML say."""
-
-    def __init__(self, count: int = 0) -> None:
-        self.gpus = [gpu(number) for number in range(count)]
-        self.away = ""
-
-    def read(self) -> list[Gpu]:
-        if self.away:
-            raise NvmlAway(self.away)
-        return self.gpus
+A100, T4 = ("NVIDIA A100-SXM4-40GB", "40Gi"), ("Tesla T4", "15Gi")
+LARGE = GpuWish(memory="20Gi")
 
 
-def gpu(number: int, **facts: Any) -> Gpu:
-    plain = Gpu(uuid=f"GPU-{number}", name="T4", minor=number, memory_bytes=1 << 34, memory_used_bytes=0, busy_percent=0)
-    return replace(plain, **facts)
+class Machine:
+    """Has the agent of ``host`` give made-up cards, and promises them as placement does."""
+
+    def __init__(self, host: Any, folder: Path) -> None:
+        self.host, self.folder = host, folder
+        self.accepted: dict[int, DesiredInstance] = {}
+        self.lent: int | None = None
+        self.cards: list[NvidiaCard] = []
+        self.restart()
+
+    def restart(self) -> None:
+        self.host.agent._executor._gpus = self.gpus = Gpus(
+            self.host.runtime,
+            lambda: find_gpus([self.folder], nvml=lambda: self.cards, dev=self.folder),
+            promised=lambda: list(map(request_of, self.accepted.values())),
+            share=lambda: None if self.lent is None else replace(NOTHING, gpu_count=self.lent),
+        )
+
+    async def has(self, *cards: tuple[str, str], **edits: Any) -> None:
+        write_nvidia(self.folder, *cards, **edits)
+        self.cards = [NvidiaCard(uuid=f"GPU-{minor}", name="", minor=minor, memory_bytes=0) for minor in range(len(cards))]
+        await self.gpus.sync()
+
+    def asking(self, number: int, wish: GpuWish | None = None, *, count: int = 1, own: bool = False) -> DesiredInstance:
+        figures = ContainerResources(cpu_milli=50, memory_bytes=1 << 20, gpu_count=count)
+        wanted: DesiredInstance = self.host.instance(number)
+        return replace(wanted, own=own, resources=Resources(containers={"main": figures}, gpu=wish or GpuWish()))
+
+    def offer(self, number: int, wish: GpuWish | None = None, **more: Any) -> bool:
+        if is_accepted := self.gpus.can_promise(request_of(desired := self.asking(number, wish, **more))):
+            self.accepted[number] = desired
+        return is_accepted
+
+    async def run(self, *numbers: int) -> None:
+        self.host.want(*(self.accepted[number] for number in numbers))
+        await self.host.until(lambda: all(self.host.status(number).phase == "Running" for number in numbers), 60)
+
+    def spec(self, number: int) -> ContainerSpec:
+        spec: ContainerSpec = self.host.machine.records[self.host.id(number)].spec
+        return spec
+
+    def given(self, number: int) -> list[str]:
+        devices = self.spec(number).devices
+        return [name.partition("=")[2] for name in devices.names] if devices else []
+
+
+def request_of(desired: DesiredInstance) -> GpuRequest:
+    return GpuRequest(desired.key, desired.resources.gpu, desired.resources.total().gpu_count, not desired.own)
 
 
 @pytest.fixture
-def library() -> Library:
-    return Library(2)
+def machine(host: Any, tmp_path: Path) -> Machine:
+    return Machine(host, tmp_path / "cdi")
 
 
-@pytest.fixture
-async def gpus(host: Any, library: Library, tmp_path: Path) -> Gpus:
-    """Two GPUs, and the agent uses them."""
-    devices = tmp_path / "dev"
-    devices.mkdir()
-    for name in ("nvidia0", "nvidia1", "nvidiactl", "nvidia-uvm", "nvidia-caps"):
-        (devices / name).touch()
-    host.agent._executor._gpus = made = Gpus(host.runtime, devices=devices, read=library.read)
-    await made.sync()
-    return made
+async def test_a_container_gets_its_devices_and_those_of_the_file_once(machine: Machine) -> None:
+    control = node("/dev/nvidiactl", 255, gid=44, fileMode=0o660)
+    hook = {"hookName": "createContainer", "path": "/dev/null"}
+    await machine.has(T4, T4, T4, deviceNodes=[control], hooks=[hook], additionalGids=[0, 7])
+    assert machine.offer(1, count=2)
+    machine.accepted[2] = machine.asking(2, count=0)
+    await machine.run(1, 2)
+    spec = machine.spec(1)
+    assert spec.devices is not None
+    assert [one.path for one in spec.devices.nodes] == ["/dev/nvidiactl", "/dev/nvidia0", "/dev/nvidia1"]
+    assert (len(spec.devices.hooks), spec.groups, spec.env["NVIDIA_VISIBLE_DEVICES"]) == (1, (7, 44), "void")
+    assert machine.spec(2).devices is None
 
 
-def asking(host: Any, number: int, count: int) -> DesiredInstance:
-    figures = ContainerResources(cpu_milli=50, memory_bytes=1 << 20, gpu_count=count)
-    wanted: DesiredInstance = host.instance(number)
-    return replace(wanted, resources=Resources(containers={"main": figures}))
-
-
-def given(host: Any, number: int) -> str:
-    return str(host.machine.records[host.id(number)].view.labels[LABEL_GPUS])
-
-
-async def test_each_gpu_goes_to_one_container_also_after_a_restart(host: Any, gpus: Gpus) -> None:
-    host.want(asking(host, 1, 1), asking(host, 2, 1))
-    await host.until(lambda: len(host.running()) == 2)
-    assert {given(host, 1), given(host, 2)} == {"GPU-0", "GPU-1"}
-    spec = host.machine.records[host.id(1)].spec
-    assert [path.name for path in spec.devices] == [f"nvidia{given(host, 1)[-1]}", "nvidiactl", "nvidia-uvm"]
-    assert spec.env["NVIDIA_VISIBLE_DEVICES"] == given(host, 1)
-    assert spec.labels["veil.dev/spec"], "its digest does not go by the GPU it got"
+async def test_each_gpu_goes_to_one_container_also_after_a_restart(host: Any, machine: Machine) -> None:
+    await machine.has(T4, T4)
+    assert [machine.offer(number) for number in (1, 2, 3)] == [True, True, False]
+    await machine.run(1, 2)
+    assert sorted(machine.given(1) + machine.given(2)) == ["0", "1"]
     await host.restart_agent()
-    host.agent._executor._gpus = gpus
-    host.want(asking(host, 1, 1), asking(host, 2, 1), asking(host, 3, 1))
+    machine.restart()
+    free, leaving = machine.given(2), machine.accepted.pop(2)
+    await machine.gpus.sync()
+    assert machine.offer(3)
+    host.want(leaving, *machine.accepted.values())
     await host.until(lambda: host.status(3).reason == GPU_UNAVAILABLE)
-    free = given(host, 2)
-    host.want(asking(host, 1, 1), asking(host, 3, 1))
-    await host.until(lambda: host.status(3).phase == "Running", 60)
-    assert given(host, 3) == free
+    assert host.status(3).message == "this node has fewer free GPUs than the instance asks for"
+    await machine.run(1, 3)
+    assert machine.given(3) == free
 
 
-async def test_a_guest_gets_the_same_gpu_whether_or_not_the_owner_has_one(host: Any, gpus: Gpus) -> None:
-    host.want(own := replace(asking(host, 1, 1), own=True))
-    await host.until(lambda: len(host.running()) == 1)
-    host.want(own, replace(asking(host, 2, 1), own=False))
-    await host.until(lambda: len(host.running()) == 2)
-    assert given(host, 2) == "GPU-0"
+async def test_finished_work_gives_its_gpu_back_although_its_container_stays(host: Any, machine: Machine) -> None:
+    await machine.has(T4)
+    job = machine.asking(1)
+    machine.accepted[1] = job = replace(job, spec={**job.spec, "restartPolicy": "Never"})
+    await machine.run(1)
+    await host.runtime.stop(host.id(1), grace_s=0)
+    del machine.accepted[1]
+    assert machine.offer(2)
+    host.want(job, machine.accepted[2])
+    await host.until(lambda: host.status(2).phase == "Running", 60)
+    assert machine.given(1) == machine.given(2)
+    assert not await machine.gpus.may_start(host.id(1))
 
 
-async def test_what_cannot_be_had_is_said(host: Any, gpus: Gpus, library: Library) -> None:
-    host.want(asking(host, 1, 3))
-    await host.until(lambda: host.status(1).reason == GPU_UNAVAILABLE)
-    assert host.status(1).message == "this node has fewer free GPUs than the instance asks for"
-    assert (host.status(1).phase, host.count("create")) == ("Pending", 0)
-    (gpus._devices / "nvidia1").unlink()
-    host.want(asking(host, 2, 2))
-    await host.until(lambda: "there is no device node" in host.status(2).message)
-    library.gpus = []
-    await gpus.sync()
-    host.want(asking(host, 3, 1))
-    await host.until(lambda: "this node finds no GPU (libnvidia-ml.so.1 is not there)" in host.status(3).message)
+async def test_a_container_of_the_last_release_keeps_its_gpu(host: Any, machine: Machine) -> None:
+    await machine.has(T4, T4)
+    log = machine.folder / "log"
+    assert machine.offer(1)
+    await machine.run(1)
+    await host.runtime.create(
+        ContainerSpec(id="old", image=machine.spec(1).image, stdout=log, stderr=log, labels={LABEL_GPUS: "GPU-1"})
+    )
+    host.want(machine.accepted[1], machine.asking(2))
+    await host.until(lambda: host.status(2).reason == GPU_UNAVAILABLE)
 
 
-async def test_a_gpu_that_somebody_else_computes_on_is_not_ours_to_give(host: Any, gpus: Gpus, library: Library) -> None:
-    assert gpus.usable_count == 2
-    library.gpus[0] = gpu(0, pids=(os.getpid(),))
-    await gpus.sync()
-    assert gpus.usable_count == 1
-    host.want(asking(host, 1, 1))
-    await host.until(lambda: len(host.running()) == 1)
-    assert given(host, 1) == "GPU-1"
-    library.gpus[1] = gpu(1, pids=(os.getpid(),))
-    await gpus.sync()
-    assert gpus.usable_count == 1, "a container of ours computes on it"
+@pytest.mark.parametrize(
+    ("wish", "fits"),
+    [
+        (GpuWish(), True),
+        (GpuWish(vendor="amd.com"), False),
+        (GpuWish(model="a100"), True),
+        (GpuWish(model="A10"), False),
+        (GpuWish(model="H100, A100 sxm4"), True),
+        (GpuWish(model="A100-PCIE"), False),
+        (GpuWish(model=","), False),
+        (GpuWish(memory="40Gi"), True),
+        (GpuWish(memory="41Gi"), False),
+        (GpuWish(memory="much"), False),
+    ],
+)
+def test_what_a_wish_matches(wish: GpuWish, fits: bool) -> None:
+    known = Gpu(name="0", vendor="nvidia.com", ids=frozenset(), model=A100[0], memory_bytes=40 << 30)
+    assert matches(known, wish) is fits
+    assert matches(replace(known, model="", memory_bytes=0), wish) is (wish == GpuWish()), "what is unknown is not promised"
 
 
-async def test_no_library_is_no_error_and_devices_without_one_are_a_problem(host: Any, library: Library, tmp_path: Path) -> None:
-    made = Gpus(host.runtime, devices=tmp_path, read=library.read)
-    library.away = "libnvidia-ml.so.1 is not there"
-    await made.sync()
-    assert (made.seen, made.usable_count, made.problem) == ((), 0, "")
-    (tmp_path / "nvidia0").touch()
-    await made.sync()
-    assert made.problem == "there are device nodes of GPUs, but libnvidia-ml.so.1 is not there"
-    library.away = ""
-    await made.sync()
-    assert (made.usable_count, made.problem) == (2, "")
+async def test_a_replica_leaves_the_gpu_that_another_was_promised(machine: Machine) -> None:
+    await machine.has(A100, T4)
+    assert [machine.offer(1), machine.offer(2, LARGE)] == [True, True]
+    await machine.run(1)
+    await machine.run(1, 2)
+    assert (machine.given(1), machine.given(2)) == (["1"], ["0"])
 
 
-async def test_a_runtime_that_is_away_is_told_to_the_loop(host: Any, gpus: Gpus) -> None:
+async def test_a_node_promises_no_gpu_that_a_container_has(machine: Machine) -> None:
+    await machine.has(A100, T4)
+    assert machine.offer(1)
+    await machine.run(1)
+    assert (machine.offer(2, LARGE), machine.offer(3)) == (False, True)
+
+
+@pytest.mark.parametrize("owners", list(itertools.product([None, GpuWish(), LARGE], repeat=2)))
+async def test_a_share_answers_guests_the_same_whatever_the_owner_uses(machine: Machine, owners: list[GpuWish | None]) -> None:
+    machine.lent = 2
+    await machine.has(T4, A100, A100, T4)
+    for number, wish in enumerate(owners, 10):
+        if wish is not None:
+            machine.offer(number, wish, own=True)
+    await machine.run(*machine.accepted)
+    assert [machine.offer(1, LARGE), machine.offer(2, LARGE), machine.offer(3), machine.offer(4)] == [True, False, True, False]
+    await machine.run(*machine.accepted)
+    assert (machine.given(1), machine.given(3)) == (["1"], ["0"])
+
+
+async def test_without_a_share_the_owner_begins_with_the_last(machine: Machine) -> None:
+    await machine.has(T4, T4)
+    assert machine.offer(1, own=True)
+    await machine.run(1)
+    assert machine.given(1) == ["1"]
+
+
+async def test_a_gpu_that_another_program_computes_on_is_not_given(machine: Machine) -> None:
+    await machine.has(T4, T4)
+    machine.cards[0] = replace(machine.cards[0], pids=(os.getpid(),))
+    await machine.gpus.sync()
+    assert (machine.gpus.usable_count, machine.offer(1)) == (1, True)
+    await machine.run(1)
+    assert machine.given(1) == ["1"]
+    machine.cards[1] = replace(machine.cards[1], pids=(os.getpid(),))
+    await machine.gpus.sync()
+    assert machine.gpus.usable_count == 1, "a container of ours computes on it"
+
+
+async def test_a_container_that_restarts_after_an_update_of_the_driver_gets_the_new_one(host: Any, machine: Machine) -> None:
+    await machine.has(T4, env=["DRIVER=1"])
+    assert machine.offer(1)
+    await machine.run(1)
+    assert await machine.gpus.may_start(host.id(1))
+    await machine.has(T4, env=["DRIVER=2"])
+    await host.runtime.stop(host.id(1), grace_s=0)
+    await host.until(lambda: host.count("create") == 2 and host.running(), 60)
+    assert machine.spec(1).env["DRIVER"] == "2"
+
+
+async def test_the_operator_reads_what_the_node_offers_and_what_to_do(machine: Machine) -> None:
+    assert check_gpus(machine.gpus)[:2] == (True, "NoGpus")
+    await machine.has(T4)
+    assert check_gpus(machine.gpus) == (True, "Counted", "nvidia.com/gpu=0 (Tesla T4, 15Gi)")
+    (machine.folder / "nvidia.json").unlink()
+    (machine.folder / "nvidia0").symlink_to("/dev/null")
+    await machine.gpus.sync()
+    assert check_gpus(machine.gpus)[:2] == (True, "NoCdiFile")
+    assert machine.offer(1)
+    await machine.run(1)
+    assert machine.spec(1).env["NVIDIA_VISIBLE_DEVICES"] == "GPU-0"
+    machine.gpus.inventory = Inventory(problems=("a.json: it is wrong",))
+    assert check_gpus(machine.gpus) == (False, "CdiInvalid", "a.json: it is wrong")
+
+
+async def test_a_runtime_that_is_away_is_told_to_the_loop(host: Any, machine: Machine) -> None:
     host.machine.away()
     with pytest.raises(RuntimeUnavailable):
-        await gpus.sync()
-    await asyncio.sleep(0)
+        await machine.has(T4)

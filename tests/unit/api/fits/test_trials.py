@@ -46,6 +46,7 @@ def test_it_has_the_figures_and_needs_and_none_of_the_words() -> None:
         "containers": [main],
         "initContainers": [sidecar],
         "runtimeClass": "kata",
+        "gpuModel": "A100",
     }
     workload = valid(template, confidential=True)
     trial, original = trial_of(workload, "fits-1", 2), split(workload)
@@ -53,6 +54,7 @@ def test_it_has_the_figures_and_needs_and_none_of_the_words() -> None:
     assert original.resources is not None
     assert list(trial.parts.resources.containers.values()) == list(original.resources.containers.values())
     assert trial.parts.resources.needs == original.resources.needs
+    assert trial.parts.resources.gpu.model == "A100"
     assert trial.parts.resources.needs.ports == ((8080, "TCP"),)
     assert (trial.parts.runtime_class, trial.parts.labels, trial.spec["trial"]) == ("kata", {}, True)
     assert trial.parts.body is None, "the template of a confidential workload's trial is sealed, too"

@@ -72,6 +72,11 @@ def container(service: str | Obj, **variables: str) -> Obj:
             {"limits": {"nvidia.com/gpu": 2}},
         ),
         (
+            "deploy: {resources: {reservations: {devices: [{driver: amd, capabilities: [gpu]}]}}}",
+            "resources",
+            {"limits": {"amd.com/gpu": 1}},
+        ),
+        (
             "{user: '1000:100', cap_drop: [ALL], read_only: true}",
             "securityContext",
             {"runAsUser": 1000, "runAsGroup": 100, "capabilities": {"drop": ["ALL"]}, "readOnlyRootFilesystem": True},

@@ -26,3 +26,20 @@ def test_a_server_is_no_task_also_with_once(policy: str) -> None:
     pool = shape([])
     pool.spec["template"]["taskPool"] = {"selector": ""}
     assert selects(pool, {}, {"template": {"once": True, "restartPolicy": policy}}) == (policy != "Always")
+
+
+@pytest.mark.parametrize(
+    ("resource", "wish", "fits"),
+    [
+        ("amd.com/gpu", {}, True),
+        ("amd.com/gpu", {"gpuModel": "MI210"}, True),
+        ("amd.com/gpu", {"gpuMemory": "1Gi"}, False),
+        ("nvidia.com/gpu", {}, False),
+    ],
+)
+def test_a_task_gets_no_other_gpu_than_it_names(resource: str, wish: dict[str, str], fits: bool) -> None:
+    def with_gpu(resource: str, wish: dict[str, str]) -> Shape:
+        container = {"name": "a", "image": "a", "resources": {"limits": {resource: 1}}}
+        return Shape.from_spec({"placement": {}, "template": {"containers": [container], **wish}})
+
+    assert (not obstacle(with_gpu("amd.com/gpu", {"gpuModel": "MI210"}), with_gpu(resource, wish))) == fits

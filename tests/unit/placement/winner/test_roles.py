@@ -222,7 +222,9 @@ async def test_the_winner_takes_exactly_what_was_encrypted(table):
     table.workload.resources = sealed.resources_digest
     table.workload.blobs[sealed.resources_digest] = sealed.resources
     table.view.add(*table.workload.rows())
-    winner = Winner(table, capacity=SimpleCapacity(table.clock, replace(NODE, gpu_count=4)))
+    without, winner = (Winner(table, capacity=SimpleCapacity(table.clock, replace(NODE, gpu_count=4))) for _ in range(2))
+    without.local.traits = Traits(has_gpus=lambda key, resources: False)
+    assert [one.reason for one in without.offer() if isinstance(one, Decline)] == [reasons.CAPACITY_SHORT]
     winner.offer()
     ((taken, _),) = winner.capacity.taken.values()
     memory_bytes = 2 * GIB + MEMORY_DEFAULT_BYTES

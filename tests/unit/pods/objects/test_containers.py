@@ -7,7 +7,7 @@ import pytest
 
 from tests.unit.pods.objects.instances import HERE, SETTINGS, container, instance_of, pod_of, rendered, workload
 from veil.manifest.features import RESERVED_NAME
-from veil.manifest.validation.rules import PARSERS
+from veil.manifest.values.container_resources import parse_figure
 from veil.pods.network.pod_network import asked_network, pod_network
 from veil.pods.objects.instance import objects_of
 from veil.types import Obj
@@ -19,8 +19,8 @@ def counted(pod: Obj, resource: str) -> int:
     """Returns what a quota counts. Source: Kubernetes, "Sidecar Containers", on resource sharing."""
 
     def asked(one: Obj) -> int:
-        return PARSERS[resource](
-            one["resources"]["requests"].get(resource, 0) if "/" in resource else one["resources"]["requests"][resource]
+        return parse_figure(
+            resource, one["resources"]["requests"].get(resource, 0) if "/" in resource else one["resources"]["requests"][resource]
         )
 
     sidecars = most = 0
@@ -36,7 +36,7 @@ def test_a_quota_counts_what_veil_has_promised() -> None:
         containers = [container("first", resources=first), container("second", resources=second)]
         desired = instance_of(workload({"initContainers": inits, "containers": containers}))
         pod, total = pod_of(objects_of(desired, HERE)), desired.resources.total()
-        assert [counted(pod, name) for name in PARSERS] == [
+        assert [counted(pod, name) for name in ("cpu", "memory", "ephemeral-storage", "nvidia.com/gpu")] == [
             total.cpu_milli,
             total.memory_bytes,
             total.disk_bytes,

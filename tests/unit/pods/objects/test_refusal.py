@@ -12,13 +12,13 @@ from veil.manifest.features import registry_of
 from veil.manifest.machine_needs import with_contents
 from veil.manifest.references import Objects
 from veil.pods.objects.instance import objects_of
-from veil.pods.objects.refusal import refusal
+from veil.pods.objects.refusal import gives_gpus, refusal
 from veil.runtime.images.reference import has_registry, parse_reference
 from veil.settings.groups import KubernetesSettings
 from veil.types import Obj
 from veil.wire.codec import decode
 from veil.wire.forms import write_resources
-from veil.wire.needs import Feature, MachineNeeds
+from veil.wire.needs import Feature, GpuWish, MachineNeeds
 from veil.wire.objects import Resources
 
 TWO = [container(), container("other")]
@@ -162,3 +162,17 @@ def test_what_is_not_known_yet_is_waited_for() -> None:
     data = {"volumes": [{"name": "a", "claim": {"size": "1Gi"}}], **one(volumeMounts=[{"name": "a", "mountPath": "/a"}])}
     with pytest.raises(Unavailable):
         rendered(data, uid="")
+
+
+@pytest.mark.parametrize(
+    ("resource", "wish", "is_given"),
+    [
+        ("nvidia.com/mig-1g.5gb", GpuWish(), True),
+        ("gpu.intel.com/xe", GpuWish(vendor="intel.com"), True),
+        ("amd.com/gpu", GpuWish(), False),
+        ("nvidia.com/gpu", GpuWish(model="A100"), False),
+        ("nvidia.com/gpu", GpuWish(memory="1Gi"), False),
+    ],
+)
+def test_a_cluster_gives_gpus_of_its_vendor_and_chooses_no_model(resource: str, wish: GpuWish, is_given: bool) -> None:
+    assert gives_gpus(wish, replace(SETTINGS, gpu_resource=resource)) is is_given

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from veil.errors import ContainerFailed, ImageUnavailable
+from veil.runtime.devices import DeviceNode, Devices
 from veil.runtime.docker.connection import frames
 from veil.runtime.docker.images import as_docker_archive
 from veil.runtime.docker.spec import create_body, limits, view
@@ -46,11 +47,17 @@ def test_a_container_is_isolated_by_default() -> None:
     with pytest.raises(ContainerFailed, match="no network"):
         create_body(spec(network="/run/netns/a"), "n")
     ports = [PortMapping(host_port=8080, container_port=80), PortMapping(host_port=53, container_port=53, protocol="udp")]
-    body = create_body(spec(network=BRIDGE, ports=ports, devices=[Path("/dev/nvidia0")]), "n")
+    body = create_body(spec(network=BRIDGE, ports=ports), "n")
     assert body["HostConfig"]["NetworkMode"] == "bridge"
     assert body["HostConfig"]["PortBindings"] == {"80/tcp": [{"HostPort": "8080"}], "53/udp": [{"HostPort": "53"}]}
     assert body["ExposedPorts"] == {"80/tcp": {}, "53/udp": {}}
-    assert [one["PathInContainer"] for one in body["HostConfig"]["Devices"]] == ["/dev/nvidia0"]
+
+
+def test_a_daemon_that_reads_cdi_files_gets_names_and_another_gets_device_nodes() -> None:
+    devices = Devices(names=("amd.com/gpu=0",), nodes=(DeviceNode(path="/dev/kfd", source="/dev/kfd", major=1, minor=3),))
+    by_name, by_node = (create_body(spec(devices=devices), "n", has_cdi=has_cdi)["HostConfig"] for has_cdi in (True, False))
+    assert by_name["DeviceRequests"] == [{"Driver": "cdi", "DeviceIDs": ["amd.com/gpu=0"]}]
+    assert ([node["PathInContainer"] for node in by_node["Devices"]], "DeviceRequests" in by_node) == (["/dev/kfd"], False)
 
 
 def test_what_is_asked_for_is_in_the_request() -> None:

@@ -109,9 +109,9 @@ RUNNING: dict[str, tuple[Cause, str, str]] = {
     ),
     "GpuUnavailable": (
         Cause.CONTAINER,
-        "Its node cannot provide the GPUs: another program uses them, or the driver or its device nodes are missing. The "
-        "message says which.",
-        "Run `veil doctor` and nvidia-smi on the node. The node retries with growing pauses.",
+        "Its node cannot provide the GPUs: a replica that is ending still has them, another program uses them, or the driver "
+        "or its CDI file has changed.",
+        "The node retries with growing pauses. If this stays, its operator runs `veil doctor`.",
     ),
     "UnderNotice": (
         Cause.ENDING,

@@ -44,7 +44,12 @@ _SYS_COPIED = (
 """The possible processors are the machine's: allocators index arrays of that size by the one that a thread runs on."""
 _CACHE = ("coherency_line_size", "level", "number_of_sets", "physical_line_partition", "size", "type", "ways_of_associativity")
 
-_SYS_OF_GPUS = ("module/nvidia*/initstate", "module/nvidia*/version", "devices/system/memory/block_size_bytes")
+_SYS_OF_GPUS = (
+    "module/amdgpu/initstate",
+    "module/nvidia*/initstate",
+    "module/nvidia*/version",
+    "devices/system/memory/block_size_bytes",
+)
 _PCI = ("class", "device", "vendor", "subsystem_device", "subsystem_vendor", "revision", "max_link_speed", "max_link_width")
 _NVIDIA = "0x10de"
 
@@ -183,6 +188,30 @@ def add_gpus(tree: Path) -> None:
     for link in SYS.glob("class/pci_bus/*"):
         if any(card.parent == link.resolve().parents[1] for card in cards):
             make_directory(tree / link.resolve().relative_to(SYS))
+            _link(tree / link.relative_to(SYS), os.readlink(link))
+
+
+def places_of_devices(numbers: Iterable[str]) -> list[str]:
+    """Returns the folders of /sys in which drivers' libraries look up these character devices, such as ``226:128``.
+
+    That is the card behind a node of /dev/dri, and the topology of AMD's /dev/kfd, beside which others' processes are listed.
+    """
+    return sorted({str(place) for number in numbers if (place := _place_of(number))})
+
+
+def _place_of(number: str) -> Path | None:
+    node = (SYS / "dev/char" / number).resolve()
+    place = {"drm": node / "device", "kfd": node / "topology"}.get((node / "subsystem").resolve().name)
+    return place.resolve() if place is not None and place.is_dir() else None
+
+
+def add_devices(tree: Path, numbers: Iterable[str]) -> None:
+    """Adds the links that lead to :func:`places_of_devices`."""
+    for number in filter(_place_of, numbers):
+        by_number = SYS / "dev/char" / number
+        node = by_number.resolve()
+        by_class, by_bus = (node / "subsystem").resolve() / node.name, SYS / "bus/pci/devices" / (node / "device").resolve().name
+        for link in filter(Path.is_symlink, (by_number, by_class, by_bus)):
             _link(tree / link.relative_to(SYS), os.readlink(link))
 
 

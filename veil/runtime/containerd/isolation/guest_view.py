@@ -36,10 +36,14 @@ class GuestView:
         more = [place for place in volumes if place.startswith("/sys/")]
         if all(namespace["type"] != "network" for namespace in linux["namespaces"]):
             more += guest_files.network_cards()
+        rules = linux["resources"]["devices"] if has_gpus else ()
+        numbers = [f"{rule['major']}:{rule['minor']}" for rule in rules if rule.get("type") == "c" and "minor" in rule]
+        more += [place for place in guest_files.places_of_devices(numbers) if place not in more]
         if more or has_gpus:
             guest_files.make_sys(tree := directory / f"sys-{count}", count, [*self._kept, *more])
             if has_gpus:
                 guest_files.add_gpus(tree)
+                guest_files.add_devices(tree, numbers)
         else:
             tree = self._shared_sys(count)
         return covers | {"/sys": str(self._read_only / tree.relative_to(self._home))}, [*self._kept, PLACES["online"], *more]

@@ -55,6 +55,21 @@ def mount_as_it_is(source: Path, point: Path) -> None:
     _move(_clone(source, 0), point)
 
 
+def mount_unlocked(source: Path, point: Path) -> None:
+    """Mounts ``source``, with all below it, at ``point`` with its own ids and without nosuid, nodev and noexec. Raises OSError.
+
+    Inside a user namespace these cannot be taken off, so runc would fail to set options that lack one.
+    """
+    tree = _clone(source, _AT_RECURSIVE)
+    try:
+        _change(source, tree, _Attributes(propagation=_MS_PRIVATE), _AT_RECURSIVE)
+        _change(source, tree, _Attributes(clear=_NOSUID | _NODEV | _NOEXEC), 0)
+    except BaseException:
+        os.close(tree)
+        raise
+    _move(tree, point)
+
+
 def mount_read_only(source: Path, point: Path) -> None:
     """Mounts ``source``, with all that is mounted below it now, at ``point``; none of it can be written. Raises OSError.
 

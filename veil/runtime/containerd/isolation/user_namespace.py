@@ -16,36 +16,34 @@ from pathlib import Path
 from typing import Any
 
 from veil.errors import ContainerFailed
-from veil.runtime.containerd.isolation.idmap import can_map, mount_as_it_is, mount_mapped
+from veil.runtime.containerd.isolation.idmap import can_map, mount_as_it_is, mount_mapped, mount_unlocked
 from veil.runtime.containerd.isolation.proc_files import is_own
 from veil.runtime.containerd.schema import message
 from veil.runtime.containerd.spec import SHM, User
+from veil.runtime.devices import NODE_TYPES, Devices
 from veil.runtime.machine.mounts import bind, mount, unmount
 from veil.runtime.machine.userns import FIRST, IDS, owner_of
 from veil.runtime.ports import TERMINATION_LOG, ContainerSpec
 
 _ANNOTATION = "veil.dev/mounts"
-"""This annotation holds the directory, what is mounted in it as [source, whether its ids are mapped], and a shared network."""
+"""This annotation holds the directory, what is mounted in it as [source, whether its ids are mapped], and a shared network.
+With devices it also has their nodes, and the files of their driver."""
 
 _OWNER = "owner"
 """Where the user namespace of the container's network is mounted."""
-
-_OPEN_TO_ALL = 0o006
 
 
 def suits(spec: ContainerSpec, user: User) -> bool:
     """True if the container can run in a user namespace. Blocks for a moment. Raises OSError.
 
     Not with the machine's own network, whose low ports are for the machine's root, or one that belongs to the machine's root; nor
-    with the machine's processes or shared memory, a file system whose ids cannot be mapped, or devices that are not open to
-    everybody. All that is the operator's to give.
+    with the machine's processes or shared memory, or a file system whose ids cannot be mapped. The operator gives all that.
     An image has one way out: it names a user or group beyond IDS, and then a user who is not root, and never will be.
     """
     return (
         spec.network != "host"
         and not (spec.host_pid or spec.host_ipc)
         and (user.uid == 0 or max(user.uid, user.gid, *user.additional_gids) < IDS)
-        and all(path.stat().st_mode & _OPEN_TO_ALL == _OPEN_TO_ALL for path in spec.devices)
         and all(can_map(mounted.source) for mounted in spec.mounts)
         and (spec.network == "none" or _has_owner(Path(spec.network)))
     )
@@ -62,7 +60,7 @@ def _has_owner(network: Path) -> bool:
     return True
 
 
-def inside(plain: Mapping[str, Any], home: Path) -> dict[str, Any]:
+def inside(plain: Mapping[str, Any], home: Path, devices: Devices | None = None) -> dict[str, Any]:
     """Returns the specification ``plain`` with a user namespace; ``home`` is where its mounts will be. Pure."""
     linux, sources = plain["linux"], list[tuple[str, bool]]()
 
@@ -71,18 +69,22 @@ def inside(plain: Mapping[str, Any], home: Path) -> dict[str, Any]:
         return str(home / str(len(sources) - 1))
 
     (network,) = (one.get("path", "") for one in linux["namespaces"] if one["type"] == "network")
-    mounts = []
+    mounts, driver = [], list[str]()
+    of_driver = {mounted.destination for mounted in devices.mounts} if devices else set()
     for one in plain["mounts"]:
-        if one["type"] == "bind" and not is_own(one):  # those are open to all, so their owner does not matter
+        if one["type"] == "bind" and one["destination"] in of_driver:
+            mounts.append({**one, "source": str(home / f"driver-{len(driver)}")})
+            driver.append(one["source"])
+        elif one["type"] == "bind" and not is_own(one):  # those are open to all, so their owner does not matter
             is_shared = one["destination"] == SHM and "rbind" not in one["options"]  # a tmpfs has mapped ids from Linux 6.3 on
             mounts.append({**one, "source": staged(one["source"], one["destination"] != TERMINATION_LOG and not is_shared)})
         else:
             mounts.append(one)
-    for device in linux["devices"]:
+    for number, node in enumerate(linux["devices"]):
         options = ["bind", "nosuid", "noexec"]
-        mounts.append(
-            {"destination": device["path"], "type": "bind", "source": staged(device["path"], False), "options": options}
-        )
+        mounts.append({"destination": node["path"], "type": "bind", "source": str(home / f"node-{number}"), "options": options})
+    staging: dict[str, Any] = {"home": str(home), "network": network, "sources": sources}
+    staging |= {"nodes": linux["devices"], "driver": driver} if devices else {}
     ids = [{"containerID": 0, "hostID": FIRST, "size": IDS}]
     changed = {
         "namespaces": [*linux["namespaces"], {"type": "user"} | ({"path": str(home / _OWNER)} if network else {})],
@@ -97,10 +99,7 @@ def inside(plain: Mapping[str, Any], home: Path) -> dict[str, Any]:
         **plain,
         "mounts": mounts,
         "linux": {**linux, **changed},
-        "annotations": {
-            **plain.get("annotations", {}),
-            _ANNOTATION: json.dumps({"home": str(home), "network": network, "sources": sources}),
-        },
+        "annotations": {**plain.get("annotations", {}), _ANNOTATION: json.dumps(staging)},
     }
 
 
@@ -129,6 +128,10 @@ def laid(spec: Mapping[str, Any], layers: Sequence[Any]) -> Sequence[Any]:
         mount(home, "tmpfs", "mode=0700")
         for number, (source, mapped) in enumerate(found["sources"]):
             _mount(Path(source), home / str(number), mapped=mapped)
+        for number, source in enumerate(found.get("driver", ())):
+            mount_unlocked(Path(source), _point_for(Path(source), home / f"driver-{number}"))
+        for number, node in enumerate(found.get("nodes", ())):
+            _make_node(node, home / f"node-{number}", first)
         if found["network"]:
             _mount_owner(Path(found["network"]), home / _OWNER)
         return [_root(one, home / "root", first) for one in layers]
@@ -158,14 +161,22 @@ def _mount_owner(network: Path, point: Path) -> None:
 
 
 def _mount(source: Path, point: Path, *, mapped: bool = True) -> None:
+    (mount_mapped if mapped else mount_as_it_is)(source, _point_for(source, point))
+
+
+def _point_for(source: Path, point: Path) -> Path:
     if source.is_dir():
         point.mkdir()
     else:
         point.touch()
-    if mapped:
-        mount_mapped(source, point)
-    else:
-        mount_as_it_is(source, point)
+    return point
+
+
+def _make_node(node: Mapping[str, Any], path: Path, first: int) -> None:
+    """Makes a device node with the container's ids. The machine's own would be closed to it, unless it is open to all."""
+    os.mknod(path, NODE_TYPES[node["type"]], os.makedev(node["major"], node["minor"]))
+    os.chown(path, *(first + min(node[owner], IDS - 1) for owner in ("uid", "gid")))
+    path.chmod(node["fileMode"])
 
 
 def _root(layers: Any, point: Path, first: int) -> Any:

@@ -34,6 +34,23 @@ def test_gpus_come_with_their_bridges_and_without_the_disks_beside_them(tmp_path
     assert {path.name for path in tree.rglob("*") if path.is_file()} == {"vendor", "numa_node", "initstate"}
 
 
+def test_a_guest_finds_its_own_card_and_amds_topology(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(guest_files, "SYS", real := tmp_path / "real")
+    nodes = {"226:128": "pci0/a/drm/renderD128", "226:129": "pci0/b/drm/renderD129", "240:0": "virtual/kfd/kfd"}
+    for number, place in nodes.items():
+        node, kind = real / "devices" / place, Path(place).parent.name
+        for folder in (node / "topology", real / "class" / kind, real / "dev/char"):
+            folder.mkdir(parents=True, exist_ok=True)
+        (node / "subsystem").symlink_to(real / "class" / kind)
+        (node / "device").symlink_to("../..")
+        for link in (real / "dev/char" / number, real / "class" / kind / node.name):
+            link.symlink_to(f"../../devices/{place}")
+    given = ["1:3", "226:128", "240:0"]
+    assert guest_files.places_of_devices(given) == [f"{real}/devices/pci0/a", f"{real}/devices/virtual/kfd/kfd/topology"]
+    guest_files.add_devices(tree := tmp_path / "made", given)
+    assert {path.name for path in tree.rglob("*") if path.is_symlink()} == {"226:128", "renderD128", "240:0", "kfd"}
+
+
 def test_the_masks_of_many_processors_have_the_kernels_form(tmp_path: Path) -> None:
     guest_files.make_sys(tmp_path, 34, [])
     topology = tmp_path / "devices/system/cpu/cpu33/topology"

@@ -8,6 +8,7 @@ import pytest
 
 from veil.runtime.containerd.isolation.user_namespace import inside, root_outside, suits
 from veil.runtime.containerd.spec import User, runtime_spec
+from veil.runtime.devices import DeviceNode, Devices, DriverMount
 from veil.runtime.machine.userns import FIRST, IDS
 from veil.runtime.ports import ContainerSpec, Mount
 
@@ -39,9 +40,12 @@ def test_the_machines_own_network_is_for_its_root() -> None:
 
 
 def test_bound_files_and_devices_come_from_the_containers_own_directory() -> None:
-    made = build(mounts=(Mount(source=Path("/data"), destination="/v"),), devices=(Path("/dev/null"),))
+    node, library = DeviceNode(path="/dev/a", source="/dev/a", major=1, minor=3), DriverMount(source="/lib/a", destination="/a")
+    devices = Devices(nodes=(node,), mounts=(library,))
+    spec = replace(PLAIN, mounts=(Mount(source=Path("/data"), destination="/v"),), devices=devices)
+    made = inside(runtime_spec(spec, {}, User(), "/c/a"), Path("/run/here"), devices)
     bound = {one["destination"]: one["source"] for one in made["mounts"] if one["type"] == "bind"}
-    assert bound == {"/v": "/run/here/0", "/dev/null": "/run/here/1"}
+    assert bound == {"/v": "/run/here/0", "/a": "/run/here/driver-0", "/dev/a": "/run/here/node-0"}
     assert made["linux"]["devices"] == [], "a user namespace makes no device nodes"
 
 
