@@ -26,7 +26,7 @@ def test_a_workload_gets_a_runtime_class_and_a_gpu_of_the_cluster(member: Cluste
             "a placeholder holds the GPU", lambda: GPU in json.dumps([pod["spec"] for pod in member.running(PodRole.PLACEHOLDER)])
         )
         trainer = workload("trainer", {}, runtimeClass="confidential")
-        trainer["spec"]["template"]["containers"][0]["resources"]["requests"]["nvidia.com/gpu"] = 1
+        trainer["spec"]["template"]["containers"][0]["resources"]["requests"][GPU] = 1
         tenant.apply(trainer)
         tenant.until_ready("trainer", NAME)
         (pod,) = member.pods_of("trainer")

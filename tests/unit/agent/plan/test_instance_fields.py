@@ -26,6 +26,7 @@ _RULES = "tests/unit/agent/plan/test_pod_rules.py"
 _HOSTS = [f"{probe}Probe.{action}.host" for probe in ("startup", "readiness", "liveness") for action in ("httpGet", "tcpSocket")]
 ELSEWHERE = {
     "runtimeClassName": "another name of runtimeClass",
+    **dict.fromkeys(("gpuModel", "gpuMemory"), "come beside the template: tests/unit/agent/machine/test_gpus.py"),
     "securityContext.supplementalGroups": _SECURITY,
     **{f"{kind}.securityContext.capabilities.": _SECURITY for kind in ("containers", "initContainers")},
     **{

@@ -197,6 +197,11 @@ objects:
   - {<<: *veil, kind: Workload, spec: &placed {placement: *placement, template: {containers: [*plain], restartPolicy: Never}}}
   - {<<: *veil, kind: CronJob, spec: {schedule: "@daily", workload: {spec: {template: {TEMPLATE: , restartPolicy: Never}}}}}
   - {<<: *veil, kind: CronJob, spec: {schedule: "@daily", workload: {metadata: *notes, spec: *placed}}}
+  - <<: *veil
+    kind: Workload
+    spec: &gpu {template: {gpuModel: §, restartPolicy: Never, containers: [{<<: *plain, resources: {limits: {amd.com/gpu: 1}}}]}}
+  - {<<: *veil, kind: CronJob, spec: {schedule: "@daily", workload: {spec: *gpu}}}
+  - {<<: *veil, kind: TaskPool, spec: {selector: §=§, maxSlots: 1, gpuModel: §, slot: {cpu: 10m, memory: 32Mi, amd.com/gpu: 1}}}
   - {<<: *veil, kind: TaskPool, spec: &pool {selector: §=§, maxSlots: 1, slot: {cpu: 10m, memory: 32Mi}, placement: {<<: *placement, tolerations: {}}}}
   - <<: *veil
     kind: TaskPool

@@ -23,6 +23,7 @@ WITHOUT_WORDS = {
     "the node sets it": r"^\w+\.(apiVersion|kind|status\..*|status)"
     r"|metadata\.(namespace|uid|resourceVersion|\w+Timestamp|managedFields)",
     "a number or a quantity": r"cpu|memory|storage|com/gpu|size|sizeLimit|divisor|averageValue|tolerance|maxSurge|maxUnavailable"
+    r"|gpuMemory"
     r"|minAvailable|succeededIndexes|priority|revisionHistoryLimit|progressDeadlineSeconds|(options|sysctls)\.value",
     "true or false": r"manualSelector|automountServiceAccountToken|enableServiceLinks|stdin|stdinOnce|tty",
     "a time": r"schedule|timeZone|interval|timeout|timeouts\.\w+",

@@ -39,6 +39,7 @@ _ITEM = ("items.key", "items.path", "items.mode")
 _OWN_ITEM = ("items.path", "items.mode", "items.fieldRef.apiVersion", "items.fieldRef.fieldPath")
 ELSEWHERE = {
     "runtimeClassName": "another name of runtimeClass",
+    **dict.fromkeys(("gpuModel", "gpuMemory"), "a cluster declines them: test_refusal.py"),
     "metadata.labels": "Veil's API shows them; on a pod they would select: test_strangers.py",
     "metadata.annotations": "Veil's API shows them; on a pod they would give rights: test_strangers.py",
     "network": "test_variables.py; NetworkPolicies go by it",
