@@ -9,8 +9,8 @@ from tests.machine.member import CLAIMS, Member, soon
 from tests.machine.programs import container, deployment, notes, pid_of, running
 from tests.package.systems import OLDER
 
-UPDATE_S = 900
-"""An emulated processor takes about ten minutes to unpack the package."""
+APT_S = 900
+"""An emulated processor takes about ten minutes to install Veil or Docker."""
 
 
 @pytest.fixture(autouse=True)
@@ -54,9 +54,9 @@ def test_the_firewall_is_back_after_its_rules_were_flushed(member: Member) -> No
     assert soon(lambda: by_name(member), "its name answers") == notes()
 
 
-@pytest.mark.timeout(2 * UPDATE_S)
+@pytest.mark.timeout(2 * APT_S)
 def test_an_update_by_the_manual_replaces_the_node_alone(member: Member) -> None:
-    assert "veil-node.service is back" in member.guest.run(f"{OLDER}; exec 2>&1\n{typed('install', 'Update')}", UPDATE_S)
+    assert "veil-node.service is back" in member.guest.run(f"{OLDER}; exec 2>&1\n{typed('install', 'Update')}", APT_S)
 
 
 def test_the_node_reports_full_disks_and_works_again_when_they_have_room(member: Member) -> None:
@@ -72,11 +72,13 @@ def test_the_node_reports_full_disks_and_works_again_when_they_have_room(member:
         assert pid_of(guest, "after")
 
 
+@pytest.mark.timeout(2 * APT_S)
 def test_docker_and_ufw_can_be_installed_beside_it(member: Member) -> None:
     """Both stay, so the tests of reboots have them too."""
-    member.guest.run(f"""
+    script = f"""
         DEBIAN_FRONTEND=noninteractive apt-get install --no-download --no-install-recommends {LATER}
         ufw allow 22,4001,4002,6443/tcp; ufw --force enable; systemctl is-active docker
-    """)
+    """
+    member.guest.run(script, APT_S)
     assert {"-P INPUT DROP", "-P FORWARD DROP"} <= set(member.guest.run("iptables -S").splitlines())
     assert soon(lambda: by_name(member), "its name answers") == notes()
