@@ -13,7 +13,7 @@ from veil.access.public_fields import PUBLIC_FIELDS, Occasion
 from veil.access.table import READERS, Content, Party
 from veil.manifest.fates.marks import FATES
 from veil.objects.public_view import shown_name
-from veil.settings.groups import BackupSettings, KubernetesSettings, MeshLimits, OidcSettings
+from veil.settings.groups import BackupSettings, KubernetesSettings, MeshLimits, OidcSettings, default_text
 from veil.settings.node import NodeSettings
 
 FOLDER = Path(__file__).parent
@@ -94,7 +94,7 @@ def _settings(group: type) -> list[list[str]]:
     for item in (one for one in fields(group) if "variable" in one.metadata):
         parse = item.metadata["parse"]
         bounds = f" ({parse.__doc__})" if parse.__name__ == "parse" and parse.__doc__ else ""
-        default = "required" if item.default is MISSING else "-" if item.default in ((), "", None) else f"`{item.default}`"
+        default = "required" if item.default is MISSING else f"`{text}`" if (text := default_text(item)) else "-"
         rows.append([f"`{item.metadata['variable']}`", item.metadata["doc"] + bounds, default])
     return rows
 

@@ -1,7 +1,7 @@
 """Declares the settings that one part of a node gets as a group: the mesh, Kubernetes, backups and sign-in."""
 
 from collections.abc import Callable
-from dataclasses import MISSING, dataclass, field
+from dataclasses import MISSING, Field, dataclass, field
 from ipaddress import IPv4Network
 from pathlib import Path
 from typing import Any
@@ -13,6 +13,13 @@ def setting(variable: str, doc: str, parse: Callable[[str], Any] = str, default:
     """Returns a dataclass field that is read from ``variable``. Without a default, the setting is required."""
     metadata = {"variable": variable, "doc": doc, "parse": parse}
     return field(metadata=metadata) if default is MISSING else field(metadata=metadata, default=default)
+
+
+def default_text(item: "Field[Any]") -> str:
+    """Returns a setting's default as an operator would write it. It is empty if the setting has none."""
+    if item.default is MISSING or item.default is None:
+        return ""
+    return ",".join(map(str, item.default)) if isinstance(item.default, tuple) else str(item.default)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -276,6 +276,7 @@ def _make(directory: Path, values: dict[str, str], terms: "Terms | None") -> tup
 
 def settings_text(values: dict[str, str]) -> str:
     """Returns every setting with what it means; those in ``values`` are set, also where that is still empty and needed."""
+    from veil.settings.groups import default_text
     from veil.settings.node import settings_by_variable
 
     lines = [HEAD]
@@ -284,8 +285,7 @@ def settings_text(values: dict[str, str]) -> str:
             continue
         is_needed = item.default is MISSING
         value = values.get(variable, "")
-        default = "" if is_needed or item.default in ((), "", None) else item.default
-        set_or_not = f"{variable}={value}" if value or is_needed else f"# {variable}={default}"
+        set_or_not = f"{variable}={value}" if value or is_needed else f"# {variable}={default_text(item)}"
         lines.append(f"# {item.metadata['doc']}{' (needed)' * is_needed}\n{set_or_not}\n")
     return "\n".join(lines)
 
