@@ -162,5 +162,5 @@ def test_every_field_of_a_template_has_been_judged() -> None:
     harmless = """
         name metadata restartPolicy identity backoffLimit podFailurePolicy successPolicy activeDeadlineSeconds fencing network
         terminationGracePeriodSeconds runtimeClass runtimeClassName dnsPolicy imagePullSecrets imagePullPolicy resources
-        readOnlyRootFilesystem once hostname terminationMessagePath terminationMessagePolicy taskPool"""
+        readOnlyRootFilesystem once hostname terminationMessagePath terminationMessagePolicy taskPool gpuModel gpuMemory"""
     assert {*template, *schema["$defs"]["Container"]["properties"]} <= {*judged.split(), *harmless.split()}

@@ -2,7 +2,7 @@
 
 import io
 from pathlib import Path
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -20,7 +20,7 @@ def _small_machine(monkeypatch: pytest.MonkeyPatch) -> None:
     """`veil found` stops once it has stored its answers."""
     for name, value in {"CPUS": "1", "MEMORY_GIB": "2", "DISK_GIB": "2"}.items():
         monkeypatch.setenv(f"VEIL_CAPACITY_{name}", value)
-    monkeypatch.setattr("veil.node.lending.machine.read_nvml", list)
+    monkeypatch.setattr("veil.node.lending.machine.find_gpus", lambda folders: Mock(gpus=()))
     monkeypatch.setattr("veil.cli.founding.machine.NewMachine._lacks", lambda self: ())
     monkeypatch.setattr("veil.cli.founding.machine.missing_programs", list)
     monkeypatch.setattr("veil.cli.founding.machine.install_evaluator", list)
