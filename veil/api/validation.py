@@ -11,6 +11,7 @@ from typing import Any
 from veil.api.ports import ObjectWriter
 from veil.api.targets import Validation
 from veil.errors import FieldError, Forbidden, ManifestInvalid
+from veil.manifest.crowding import crowdings, unspread
 from veil.manifest.fates.fields import Treatment
 from veil.manifest.kubernetes.bare_pods import with_stored_metadata
 from veil.manifest.kubernetes.forms import KubernetesForm, fate_of, unheard
@@ -103,6 +104,19 @@ def with_annotated_fields(new: Obj, live: Obj | None) -> Obj:
         **new,
         "spec": spec | {name: value for name, value in after.items() if before.get(name) != value and name not in written},
     }
+
+
+def check_crowding(new: Obj, live: Obj | None, written_at: Callable[[Path], Path]) -> tuple[str, ...]:
+    """Returns warnings if the replicas of an admitted object cannot all start, or not as it says.
+
+    Raises ManifestInvalid for a contradiction that ``live`` does not have already.
+    """
+    found, stored = crowdings(new), {crowding.cause for crowding in crowdings(live or {})}
+    added = [crowding for crowding in found if crowding.cause not in stored]
+    if added and not (live is None and is_run(new)):
+        raise ManifestInvalid([FieldError(path_text(written_at(path)), message) for path, message, _ in added])
+    said = [*((path, f"keeps replicas from starting: {message}") for path, message, _ in found), *unspread(new)]
+    return tuple(f"{path_text(written_at(path))} {remark}" for path, remark in said)
 
 
 def _unhonoured(new: Obj, live: Obj | None, written_at: Callable[[Path], Path]) -> tuple[str, ...]:

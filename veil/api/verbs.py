@@ -6,7 +6,7 @@ applied from a GitSource is the one part of a status that is anchored.
 """
 
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -37,7 +37,7 @@ from veil.api.ports import Caller, ObjectWriter
 from veil.api.public_views import public_view
 from veil.api.status import Rejected
 from veil.api.targets import Options, RequestTarget
-from veil.api.validation import admissible, as_stored, check_metadata, granted, with_annotated_fields
+from veil.api.validation import admissible, as_stored, check_crowding, check_metadata, granted, with_annotated_fields
 from veil.channel.remarks import remark
 from veil.client.kinds import EVENTS, GROUP, PODS
 from veil.client.requests import APPLY, JSON_PATCH, MERGE
@@ -60,7 +60,7 @@ from veil.manifest.records import record_of
 from veil.manifest.schemas import API_VERSION
 from veil.manifest.validation import secret_reach
 from veil.manifest.values.confidential import as_undecided, is_undecided, public_warnings, with_confidential
-from veil.manifest.values.located import as_is
+from veil.manifest.values.located import Path, as_is
 from veil.objects.assemble import with_own_annotations
 from veil.objects.canonical import Admitted
 from veil.objects.metadata.finalizers import FOREGROUND, ORPHAN, client_finalizers, finalizers_of, is_waiting
@@ -457,6 +457,7 @@ class Verbs:
             new = {**new, "metadata": {**new["metadata"], "labels": admitted.parts.labels}, "spec": admitted.spec}
             new, admitted, set_aside = granted(new, admitted, live, self._writer)
             new, admitted, not_stored = as_stored(new, admitted, live)
+            warnings += check_crowding(new, live, _written_at(kind, options))
             space = self._store.find("Namespace", "", new["metadata"].get("namespace", ""))
             warnings += (*set_aside, *not_stored, *secret_reach.warnings(new, space, partial(self._store.list, "Node")))
             if kind.scales and (live is None or live["spec"].get("replicas") != new["spec"]["replicas"]):
@@ -629,10 +630,15 @@ def _object(kind: Kind, obj: Obj) -> Obj:
     return {**obj, "apiVersion": expected, "kind": name, "metadata": dict(obj.get("metadata") or {})}
 
 
+def _written_at(kind: Kind, options: Options) -> Callable[[Path], Path]:
+    """Returns where the kind that the client's user wrote has a field of ours."""
+    form = WORKLOAD_FORMS.get(options.written_as) or written_as(kind)
+    return form.written_at if form else as_is
+
+
 def _checked_change(kind: Kind, live: Obj, admitted: Admitted, options: Options, store: ObjectStore) -> tuple[str, ...]:
     """Returns a warning for what this node cannot compare. Raises what :func:`check_change` raises."""
-    form = WORKLOAD_FORMS.get(options.written_as) or written_as(kind)
-    written_at = form.written_at if form else as_is
+    written_at = _written_at(kind, options)
     try:
         check_change(live, admitted.spec, written_at)
     except Forbidden as error:

@@ -2,11 +2,23 @@
 
 from collections.abc import Iterator, Mapping
 
+from veil.manifest.crowding import crowdings, most_selected
 from veil.manifest.placement import affinity_of, selects_node
 from veil.types import Obj
 from veil.wire.placement_rules import LabelTest, matches
 
 _REGION_LABEL = "topology.kubernetes.io/region"
+
+LACKS_A_PLACE = ("NoNodeFits", "NoRoomForGroup", "NoPlaceApart", "DataStays")
+
+
+def way_out(workload: Obj, reason: str) -> str:
+    """Returns the advice for one of LACKS_A_PLACE if a further node cannot help the workload; empty if it can."""
+    if found := crowdings(workload):
+        return f"Change the workload: no further node can help, because {found[0].message}."
+    if reason != "DataStays" and most_selected((workload.get("spec") or {}).get("placement") or {}, "Node"):
+        return "It selects its nodes by name. Select others, ask for less, or ask their operators for room and permission."
+    return ""
 
 
 def affinity_notes(placement: Obj, nodes: list[Obj]) -> Iterator[str]:

@@ -80,6 +80,7 @@ def why(connection: NodeConnection, target: str | None, reason: str | None, outp
         where = connection.namespace(namespace)
         with connection.client() as client:
             diagnoses = [_with_notes(client, where, diagnosis) for diagnosis in _diagnoses(client, target, where)]
+            diagnoses = [_with_way_out(client, where, diagnosis) for diagnosis in diagnoses]
             diagnoses = _with_standstill(client, diagnoses)
     if output == "json":
         click.echo(dump([_as_json(diagnosis, where) for diagnosis in diagnoses], "json"))
@@ -301,6 +302,15 @@ def _with_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> D
     if diagnosis.cause in (Cause.QUORUM_MISSING, Cause.KEYS_MISSING, Cause.DECRYPTION_UNCHECKED, Cause.BUDGET_SPENT):
         return with_node_notes(diagnosis, client.list(NODES)["items"])
     return diagnosis
+
+
+def _with_way_out(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> Diagnosis:
+    """Replaces the advice to add a node or make room, where the workload itself rules that out."""
+    from veil.cli.diagnosis.rule_notes import LACKS_A_PLACE, way_out
+
+    if diagnosis.reason not in LACKS_A_PLACE:
+        return diagnosis
+    return diagnosis._replace(todo=way_out(_workload_of(client, where, diagnosis), diagnosis.reason) or diagnosis.todo)
 
 
 def _with_standstill(client: "BlockingClient", diagnoses: list[Diagnosis]) -> list[Diagnosis]:

@@ -93,6 +93,7 @@ def apply(
         return f"{kind or of_object(obj).singular}/{obj['metadata']['name']}"
 
     if dry_run == "client":
+        _refuse_crowded(given)
         for manifest in given:
             obj, name = manifest.obj, name_of(manifest.obj, manifest.written_as)
             if output in ("json", "yaml"):
@@ -152,6 +153,22 @@ def apply(
     )
     if prune:
         _prune(connection, spared, selector, note)
+
+
+def _refuse_crowded(given: "Sequence[GivenObject]") -> None:
+    """Raises ManifestInvalid for workloads that a node would refuse as new ones, because their replicas cannot all start."""
+    from veil.errors import FieldError, ManifestInvalid
+    from veil.manifest.crowding import crowdings
+    from veil.manifest.kubernetes.shared_names import WORKLOAD_FORMS
+    from veil.manifest.values.located import as_is, path_text
+
+    errors = []
+    for manifest in given:
+        written_at = form.written_at if (form := WORKLOAD_FORMS.get(manifest.written_as)) else as_is
+        for path, message, _ in crowdings(manifest.obj):
+            errors.append(FieldError(path_text(written_at(path)), message, manifest.file, manifest.line))
+    if errors:
+        raise ManifestInvalid(errors)
 
 
 def _turn_of(obj: "Obj") -> tuple[str, str, str]:

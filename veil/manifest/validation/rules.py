@@ -57,6 +57,11 @@ _SHARE = re.compile(r"[0-9]{1,3}%", re.ASCII)
 
 _SIDECARS_ALONE = {"ports", "lifecycle", "startupProbe", "readinessProbe", "livenessProbe"}
 
+_CLAIM_ON_EVERY_NODE = (
+    "a PersistentVolumeClaim is on one node, whatever its accessModes, and these replicas run on every node: "
+    "use an emptyDir, or let one Pod serve the claim to them"
+)
+
 CONTAINERS_MAX = 32
 """How many containers and init containers one template may have together."""
 
@@ -175,7 +180,7 @@ def _data(spec: dict[str, Any]) -> Iterator[Broken]:
                 "has claims of its own: it cannot name a PersistentVolumeClaim, too",
             )
         if spec.get("everyNode"):
-            yield ("spec", "template", "volumes"), "a PersistentVolumeClaim is on one node: remove it, or everyNode"
+            yield ("spec", "template", "volumes"), _CLAIM_ON_EVERY_NODE
         return
     if not spec.get("ordered"):
         yield ("spec", "ordered"), "must be true where replicas have data: two of one number would share it"
