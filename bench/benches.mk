@@ -40,5 +40,8 @@ bench-idle-year: setup $(GETH) $(COMETBFT) ## the members' chain: disk and time 
 bench-services: setup .setup/wireguard-go ## connections between instances of two nodes, by name, beside wireguard-go (two minutes; root)
 	@PATH="$(CURDIR)/.setup/wireguard-go/usr/bin:$$PATH" $(BIN)/python -m bench.services --beside wireguard
 
+bench-all-reduce: setup .setup/torch ## PyTorch's all-reduce between two nodes on 1 Gbit/s, beside a direct connection (a minute; OPTIONS=; root)
+	@$(BIN)/python -m bench.all_reduce --python .setup/torch/bin/python $(OPTIONS)
+
 bench-services-lost: setup ## a thousand new connections while an instance, a node, a cable or the process that carries fails (a minute; root)
 	@$(BIN)/python -m bench.services_lost $${SEED:+--seed $$SEED}

@@ -30,11 +30,13 @@ from bench.mesh.wires import Wire, wires
 from bench.wireguard import tunnel
 from veil.agent.network.firewall import Attached, gateway_of
 from veil.agent.network.networks import networks_in
+from veil.agent.network.own_block import OwnBlock
 from veil.agent.plan.network_spec import Network
 from veil.identity import Identity
 from veil.services.state import STATE, Replica, ServedInstance, Service, ServiceAddress, ServiceBackend, Space
 from veil.services.supervisor import CarrierSupervisor
 from veil.services.tickets import give
+from veil.settings.values import USUAL_POD_NETWORK
 from veil.types import ClusterId, Generation, ReplicaKey, namespace_of
 from veil.wire.codec import encode
 from veil.wire.objects import object_id
@@ -76,16 +78,18 @@ class Sent:
 
 
 class Node:
-    """One end, with one Instance."""
+    """One end, with one Instance. With the number of a ``block``, other nodes can reach that at its address."""
 
-    def __init__(self, directory: Path, wire: Wire, workload: str) -> None:
+    def __init__(self, directory: Path, wire: Wire, workload: str, block: int | None = None) -> None:
         directory.mkdir()
-        self.directory, self.wire = directory, wire
+        self.directory, self.wire, self.workload = directory, wire, workload
         self.identity = Identity.generate()
         self.identity.save(directory / "peer.key")
         self.key = ReplicaKey(object_id(NAMESPACE, workload), Generation(1), 0)
-        self.supervisor = CarrierSupervisor(directory, address=str(gateway_of(SUBNET)), listen="", cgroup="")
-        self.networks = networks_in(directory / "networks", subnet=SUBNET, plugins=PLUGINS, tell=self._tell)
+        own = None if block is None else OwnBlock(USUAL_POD_NETWORK, lambda: block, SUBNET)
+        gateway = str(gateway_of(SUBNET))
+        self.supervisor = CarrierSupervisor(directory, address=gateway, listen="", cgroup="", pod_network=own and own.network)
+        self.networks = networks_in(directory / "networks", subnet=SUBNET, plugins=PLUGINS, tell=self._tell, block=own)
         self.instance = Wire(str(self.networks.home(self.key.text) / "netns"), "")
 
     def _tell(self, attached: Sequence[Attached]) -> None:
@@ -93,7 +97,7 @@ class Node:
             ServedInstance(
                 address=str(one.address),
                 namespace=NAMESPACE,
-                names=(),
+                names=(f"{self.workload}-1-0", self.workload),
                 own=True,
                 instance=one.instance,
                 ports=one.listens,

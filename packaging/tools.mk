@@ -7,6 +7,7 @@ CONDA_minio := minio-server=2025.01.20.14.49.07
 CONDA_restic := restic=0.18.1
 CONDA_sops := go-sops=3.13.1
 CONDA_stern := stern=1.34.0
+CONDA_torch := python=3.12 'pytorch=2.13.0=cpu_generic*' boto3=1.43.107 $(CONDA_minio)
 DEB_apparmor_parser := apparmor
 DEB_dockerd := docker.io
 DEB_runsc := runsc
@@ -48,7 +49,7 @@ NPM_INSTALL := npm install --no-save --ignore-scripts --no-fund --no-audit --log
 
 # ------------------------------------------------------------------ from conda-forge
 # What a failed try leaves would pass for the tool, or hinder the next try.
-.setup/kubernetes $(foreach one,cosign kustomize minio restic sops stern,.setup/$(one)/bin/$(one)): | .setup
+.setup/kubernetes .setup/torch $(foreach one,cosign kustomize minio restic sops stern,.setup/$(one)/bin/$(one)): | .setup
 	@echo "==> $(TOOL) in .setup/$(TOOL)"
 	@command -v micromamba >/dev/null || { echo "micromamba is not installed, and it fetches $(TOOL) from conda-forge" >&2; exit 1; }
 	@micromamba create --quiet --yes --prefix .setup/$(TOOL) --channel conda-forge $(CONDA_$(TOOL)) || { rm -rf .setup/$(TOOL); exit 1; }

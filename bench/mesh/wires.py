@@ -59,6 +59,11 @@ class Wire:
             finally:
                 _setns(own.fileno())
 
+    def limit(self, mbit_per_s: int) -> None:
+        """Lets the node send at most so much. The queue holds 20 ms, as a switch's might."""
+        shaping = ("tbf", "rate", f"{mbit_per_s}mbit", "burst", "256kb", "latency", "20ms")
+        _run("tc", "-n", self.namespace, "qdisc", "replace", "dev", "wire", "root", *shaping)
+
     def cut(self) -> None:
         """Nothing comes and nothing goes any more; nobody is told: connections stay as they are."""
         for chain in ("INPUT", "OUTPUT"):
