@@ -1,4 +1,4 @@
-"""Finds workloads whose replicas cannot all start in any cluster: one field keeps them apart, another holds them on few nodes. Pure.
+"""Finds workloads whose replicas can never all start: one field keeps them apart, another holds them on few nodes. Pure.
 
 A write that adds such a contradiction is refused. An object that is stored with one can still be changed, so this is no rule of
 :mod:`veil.manifest.validation.rules`, which does not see the stored object.
