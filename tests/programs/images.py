@@ -20,7 +20,9 @@ BASH = {"/bin/bash": Path("/bin/bash")}
 PYTHON_VARIABLES = (f"PYTHONHOME={sys.base_prefix}", "PYTHONPATH=/packages")
 
 
-def layer_with(files: Mapping[str, Path], links: Mapping[str, str] | None = None, setuid: Container[str] = ()) -> PackedLayer:
+def layer_with(
+    files: Mapping[str, Path], links: Mapping[str, str] | None = None, setuid: Container[str] = (), *, gzip_level: int = 0
+) -> PackedLayer:
     """Returns a layer with busybox, with ``files`` (or directories) by their paths in it, and with their libraries."""
     linked = [one for file in files.values() for one in (file.rglob("*.so") if file.is_dir() else [file])]
     listed = subprocess.run(["ldd", *linked], capture_output=True, text=True, check=False).stdout.split()
@@ -35,7 +37,7 @@ def layer_with(files: Mapping[str, Path], links: Mapping[str, str] | None = None
             link = tarfile.TarInfo(path.lstrip("/"))
             link.type, link.linkname = tarfile.SYMTYPE, target
             out.addfile(link)
-    return PackedLayer(sha256(layer.getvalue()), compress(layer.getvalue(), 0))
+    return PackedLayer(sha256(layer.getvalue()), compress(layer.getvalue(), gzip_level))
 
 
 @contextmanager

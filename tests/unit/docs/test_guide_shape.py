@@ -26,6 +26,7 @@ READ_BY = {
     "run-a-registry": "tests/organisations/test_organisations.py",
     "run-a-study": "tests/uses/test_hospitals.py",
     "run-without-a-registry": "tests/e2e/test_images.py",
+    "train-a-model": "tests/uses/test_training.py",
     "use-gpus": "tests/uses/test_gpus.py",
 }
 """These tests take the example from the page, as `test_guides.py` does for GUIDES."""
