@@ -23,7 +23,7 @@ spec:
             - {name: MINIO_ROOT_PASSWORD, valueFrom: {secretKeyRef: {name: checkpoints, key: password}}}
             - {name: MINIO_UPDATE, value: "off"}
           ports: [{containerPort: 9000}]
-          readinessProbe: {httpGet: {path: /minio/health/cluster, port: 9000}}
+          readinessProbe: {httpGet: {path: /minio/health/cluster, port: 9000}, timeoutSeconds: 10}
           resources: {requests: {cpu: 50m, memory: 512Mi}}
           volumeMounts: [{name: data, mountPath: /data}]
       volumes: [{name: data, persistentVolumeClaim: {claimName: checkpoints}}]

@@ -35,7 +35,7 @@ spec:
             - --rdzv-id=first-run
             - /code/train.py
           env:
-            - {name: STEPS, value: "200"}
+            - {name: STEPS, value: "600"}
             - {name: AWS_ENDPOINT_URL, value: "http://checkpoints:9000"}
             - {name: AWS_ACCESS_KEY_ID, value: trainer}
             - {name: AWS_SECRET_ACCESS_KEY, valueFrom: {secretKeyRef: {name: checkpoints, key: password}}}

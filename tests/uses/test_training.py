@@ -20,6 +20,7 @@ pytestmark = pytest.mark.timeout(5400)
 GUIDE = (ROOT / "docs/how-to/train-a-model.md").read_text()
 EXAMPLE = ROOT / "manifests" / "training"
 OWNER, *LENDERS = ORGANISATIONS
+STEPS = 600
 START_S = 400
 """Each node fetches the image, and each rank imports PyTorch twice."""
 
@@ -43,6 +44,7 @@ def site(cluster: Cluster, session: Session, archive: Path) -> Iterator[Session]
         session.follow(between("## Keep checkpoints", "## Start the ranks"), {"load trainer.tar": f"load {archive}"})
         yield session
     finally:
+        cluster.veil("node", "uncordon", OWNER, check=False)
         for lender in LENDERS:
             cluster.veil("lend", "--to", "all", "--notice", "5m", at=lender)
         cluster.veil("delete", "-f", str(EXAMPLE), "--ignore-not-found", "--timeout", PATIENCE)
@@ -52,7 +54,7 @@ def site(cluster: Cluster, session: Session, archive: Path) -> Iterator[Session]
 
 def ranks(cluster: Cluster) -> list[dict[str, str]]:
     """Returns each rank's name and status, by number."""
-    found = [instance for instance in cluster.get("instances")["items"] if instance["spec"]["workload"] == "train"]
+    found = [instance for instance in cluster.get("instances") if instance["spec"]["workload"] == "train"]
     found.sort(key=lambda instance: instance["spec"]["replica"])
     return [{"name": instance["metadata"]["name"], "node": "", **instance.get("status", {})} for instance in found]
 
@@ -74,11 +76,8 @@ def wait_for_steps(cluster: Cluster, words: str, least: int) -> int:
     return int(steps[-1])
 
 
-def wait_for_reason(cluster: Cluster, reason: str) -> None:
-    def is_explained() -> bool:
-        return reason in [found["reason"] for found in json.loads(cluster.veil("why", "train", "-o", "json").stdout)]
-
-    eventually(is_explained, timeout_s=START_S, every_s=5, what=f"`veil why train` says {reason}")
+def lacks_room(cluster: Cluster) -> bool:
+    return any(found["class"] == "none-fits" for found in json.loads(cluster.veil("why", "train", "-o", "json").stdout))
 
 
 def test_a_run_goes_on_from_its_checkpoint_when_lenders_take_their_machines_back(cluster: Cluster, site: Session) -> None:
@@ -93,21 +92,20 @@ def test_a_run_goes_on_from_its_checkpoint_when_lenders_take_their_machines_back
     saved = wait_for_steps(cluster, "saved", wait_for_steps(cluster, "resumes after", saved) + 10)
     assert {rank["node"] for rank in ranks(cluster)} == {OWNER, "city"}
 
-    # The two machines that are left have room for four ranks, and the owner's for two.
+    cluster.veil("node", "cordon", OWNER)
     cluster.veil("lend", "--to", "none", "--notice", "10s", at="city")
-    wait_for_reason(cluster, "NoRoomForGroup")
-    eventually(
-        lambda: {rank["node"] for rank in ranks(cluster) if rank["phase"] == "Running"} == {OWNER}, timeout_s=90, every_s=5
-    )
+    eventually(lambda: lacks_room(cluster), timeout_s=START_S, every_s=5, what="`veil why` says that no node has room")
+    eventually(lambda: "city" not in {rank["node"] for rank in ranks(cluster)}, timeout_s=90, every_s=5, what="city is free")
     cluster.veil("lend", "--to", "all", at="lab")
     wait_for_steps(cluster, "resumes after", saved)
+    assert "lab" in {rank["node"] for rank in ranks(cluster)}
 
-    wait_for_steps(cluster, "saved", 200)
+    wait_for_steps(cluster, "saved", STEPS)
     site.follow(between("Veil moves", "The model is"), name)
-    assert [claim["status"]["veilNode"] for claim in cluster.get("pvc")["items"]] == [OWNER]
+    assert cluster.get("pvc", "checkpoints")["status"]["veilNode"] == OWNER
 
 
 def test_the_bench_reduces_between_two_nodes() -> None:
     command = [sys.executable, "-m", "bench.all_reduce", "--python", ENVIRONMENT / "bin/python", "--pairs=2", "--mib=1", "--json"]
     speeds = json.loads(subprocess.run([*command, "--mbit=8"], check=True, stdout=subprocess.PIPE, cwd=ROOT).stdout)
-    assert 0 < speeds["veil_mb_per_s"] < 2 and 0 < speeds["direct_mb_per_s"] < 2, "both ways lead over the limited link"
+    assert all(0 < speeds[f"{way}_mb_per_s"] < 2 for way in ("veil", "direct")), "both ways lead over the limited link"
