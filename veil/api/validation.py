@@ -11,7 +11,6 @@ from typing import Any
 from veil.api.ports import ObjectWriter
 from veil.api.targets import Validation
 from veil.errors import FieldError, Forbidden, ManifestInvalid
-from veil.manifest.crowding import crowdings, unspread
 from veil.manifest.fates.fields import Treatment
 from veil.manifest.kubernetes.bare_pods import with_stored_metadata
 from veil.manifest.kubernetes.forms import KubernetesForm, fate_of, unheard
@@ -26,6 +25,7 @@ from veil.manifest.network import ingresses
 from veil.manifest.placement import rules_in
 from veil.manifest.records import record_of
 from veil.manifest.schemas import Schema, has_field, schema
+from veil.manifest.validation.crowding import crowdings, unspread
 from veil.manifest.validation.lost_limits import is_run, lost_limits, misplaced_limits
 from veil.manifest.validation.rules import remarks
 from veil.manifest.validation.validate import validate

@@ -2,8 +2,8 @@
 
 from collections.abc import Iterator, Mapping
 
-from veil.manifest.crowding import crowdings, most_selected
 from veil.manifest.placement import affinity_of, selects_node
+from veil.manifest.validation.crowding import crowdings, most_selected
 from veil.types import Obj
 from veil.wire.placement_rules import LabelTest, matches
 

@@ -158,8 +158,8 @@ def apply(
 def _refuse_crowded(given: "Sequence[GivenObject]") -> None:
     """Raises ManifestInvalid for workloads that a node would refuse as new ones, because their replicas cannot all start."""
     from veil.errors import FieldError, ManifestInvalid
-    from veil.manifest.crowding import crowdings
     from veil.manifest.kubernetes.shared_names import WORKLOAD_FORMS
+    from veil.manifest.validation.crowding import crowdings
     from veil.manifest.values.located import as_is, path_text
 
     errors = []

@@ -10,7 +10,7 @@ import yaml
 from tests.doubles.api import FakeNode, an_instance
 from tests.unit.cli.invocation import Veil
 from tests.unit.manifest.kubernetes.charts import HOST, ORGANISATION, REGION, TOGETHER, avoiding, manifest, on, spread, term
-from veil.manifest.crowding import OWN_STORAGE
+from veil.manifest.validation.crowding import OWN_STORAGE
 from veil.manifest.validation.validate import default, validate_object
 from veil.types import Obj
 
