@@ -94,7 +94,7 @@ test-founding: setup package-offline .setup/nspawn ## by the manual alone: three
 	@$(BIN)/python -m tests.package.systems 13
 	@$(PYTEST) -s tests/organisations/test_founding.py
 
-test-uses: setup .setup/cdi $(GETH) $(COMETBFT) .setup/uses/flower .setup/uses/scikit-learn ## by their guides, on founded clusters: a study with Flower, training with torchrun, GPUs, a node at the edge (an hour; root)
+test-uses: setup .setup/torch .setup/cdi $(GETH) $(COMETBFT) .setup/uses/flower .setup/uses/scikit-learn ## by their guides, on founded clusters: a study with Flower, training with torchrun, GPUs, a node at the edge (an hour; root)
 	@SUDO="$(SUDO)" packaging/install-debian tests/fire/debian.txt
 	@VEIL_CHAIN_PROGRAMS="$(CURDIR)/$(dir $(GETH)):$(CURDIR)/$(dir $(COMETBFT))" $(PYTEST) -s tests/uses
 
