@@ -25,6 +25,8 @@ ELSEWHERE = {
     "study.yaml": "tests/e2e/data/test_study.py",
     "study": "tests/e2e/data/test_study.py",
     "flower": "tests/uses/test_hospitals.py",
+    "training": "tests/uses/test_training.py",
+    "edge.yaml": "docs/how-to/run-a-node-at-the-edge.md",
     "keys": "tests/unit/ceremony/test_keyplan.py",
     "pipeline": "tests/programs/test_nextflow.py",
 }
