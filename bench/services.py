@@ -87,8 +87,8 @@ class Node:
         self.identity.save(directory / "peer.key")
         self.key = ReplicaKey(object_id(NAMESPACE, workload), Generation(1), 0)
         own = None if block is None else OwnBlock(USUAL_POD_NETWORK, lambda: block, SUBNET)
-        gateway = str(gateway_of(SUBNET))
-        self.supervisor = CarrierSupervisor(directory, address=gateway, listen="", cgroup="", pod_network=own and own.network)
+        gateway, network = str(gateway_of(SUBNET)), own.network if own else None
+        self.supervisor = CarrierSupervisor(directory, address=gateway, listen="", cgroup="", pod_network=network)
         self.networks = networks_in(directory / "networks", subnet=SUBNET, plugins=PLUGINS, tell=self._tell, block=own)
         self.instance = Wire(str(self.networks.home(self.key.text) / "netns"), "")
 
