@@ -116,7 +116,7 @@ def test_what_cannot_be_loaded_is_refused_with_what_to_do(machine: FakeMachine, 
 
 
 def test_veils_own_manifests_name_the_image_that_can_be_loaded() -> None:
-    with_a_registry = {"visits.yaml", "study.yaml", "flower.yaml", "census.yaml"}
+    with_a_registry = {"visits.yaml", "study.yaml", "flower.yaml", "census.yaml", "checkpoints.yaml", "ranks.yaml"}
     texts = [path.read_text() for path in (ROOT / "manifests").rglob("*.yaml") if path.name not in with_a_registry]
     assert {image for text in texts for image in re.findall(r"image: *(\S+)", text)} == {EXAMPLES_IMAGE}
 
