@@ -31,7 +31,7 @@ def hospital_database(rows: str, password: str) -> Iterator[None]:
             _run("ip", *where, "address", "add", f"{address}/30", "dev", link)
             _run("ip", *where, "link", "set", link, "up")
 
-        data = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="veil-ward-")))
+        data = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="veil-ward-", dir="/tmp")))  # only root enters TMPDIR
         shutil.chown(data, 65534, 65534)
         _run(*_AS_NOBODY, programs / "initdb", "--no-sync", "--auth=trust", "--username=postgres", data)
         (data / "pg_hba.conf").write_text(f"local all postgres trust\nhost ward study {MACHINE}/32 scram-sha-256\n")
