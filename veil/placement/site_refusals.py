@@ -1,8 +1,8 @@
-"""A coordinator remembers which nodes' own rules refuse a workload, so that its owner hears that instead of "no room".
+"""Lets a coordinator remember which nodes' own rules refuse a workload, so that its owner sees that instead of "no room".
 
-A node that has refused answers the next openings with "never", which looks like a full node. So the refusal is kept for as long
-as the node may remember it. That a site has not approved an owner is on the chain: such
-a site is never asked.
+A node that has refused answers the next rounds with "never", which looks like a full node. So the coordinator keeps the refusal
+for as long as the node may remember it. A site that has not approved an owner needs no record here: that is on the chain, and the
+site is never asked.
 """
 
 from dataclasses import dataclass
@@ -16,10 +16,12 @@ from veil.wire.site_rules import UNNAMED, SiteRefusal, SiteRule, message_of, rea
 from veil.wire.steering import is_at
 
 KEPT_ROUNDS = 3
-"""For how many lengths of a round a refusal counts: one that the node remembers it, and two for the attempt that follows."""
+"""For how many ``round_s`` a refusal counts: one while the node remembers it, and two for the attempt that follows."""
 
 CHECK_PAUSES = (1, 4, 16)
-"""The pauses, in units of ``backoff_min_s``, after which a node that still checks its rules is asked again, even without credit.
+"""A node that still checks its rules is asked again after these pauses, in units of ``backoff_min_s``.
+
+These early attempts take place even if the workload has no credit for decisions left.
 """
 
 CHECKS_KEPT_PAUSES = 24
@@ -32,6 +34,11 @@ _Template = tuple[ObjectId, Generation]
 class _HeardRefusal:
     refusal: SiteRefusal
     until_s: float
+
+
+def _by_rule_and_node(named_refusal: tuple[str, SiteRefusal]) -> tuple[int, str, str]:
+    node_name, refusal = named_refusal
+    return list(SiteRule).index(refusal.rule), node_name, refusal.reason
 
 
 class SiteRefusals:
@@ -54,13 +61,17 @@ class SiteRefusals:
             self._refusals[template, peer] = _HeardRefusal(refusal, now + KEPT_ROUNDS * settings.round_s)
 
     def next_check_s(self, object_id: ObjectId, generation: Generation) -> float:
-        """Returns when to ask the nodes again that are still checking the template, and counts that; infinity if none is."""
+        """Returns when to ask the nodes again that are still checking the template; infinity if no early attempt is due.
+
+        Each call uses up one of each such node's CHECK_PAUSES.
+        """
         now, settings, due_s = self.local.now(), self.local.settings, float("inf")
         oldest_s = now - CHECKS_KEPT_PAUSES * settings.waiting_max_s
         self._asked_again_s = {key: times for key, times in self._asked_again_s.items() if times[0] > oldest_s}
         for key, record in self._refusals.items():
+            template, _ = key
             is_checking = (
-                key[0] == (object_id, generation) and record.refusal.rule is SiteRule.RULES_PENDING and now < record.until_s
+                template == (object_id, generation) and record.refusal.rule is SiteRule.RULES_PENDING and now < record.until_s
             )
             if is_checking and len(times := self._asked_again_s.setdefault(key, [])) < len(CHECK_PAUSES):
                 due_s = min(due_s, now + CHECK_PAUSES[len(times)] * settings.backoff_min_s)
@@ -70,7 +81,8 @@ class SiteRefusals:
     def explain(self, workload: AnchoredWorkload, replica: int) -> tuple[str, str] | None:
         """Returns the reason and the message for a replica that has found no node; None if no node's rules stand in its way.
 
-        A node that refuses was marked, and so has room. It is named only if it may be asked alone.
+        A node refuses only after a decision has chosen it, so its refusal reveals that it has room. The message therefore names
+        it only if the owner may ask it alone (:mod:`veil.placement.rules.company`).
         """
         view, place = self.local.view, workload.envelope.steering.place(replica)
         eligible_peers, strangers = eligible_nodes(view, workload.envelope), strangers_of(view, workload.object_id)
@@ -81,10 +93,13 @@ class SiteRefusals:
             record = self._refusals.get(((workload.object_id, workload.generation), peer))
             if record is not None and self.local.now() < record.until_s:
                 refusals.add((UNNAMED if peer in strangers else names[peer], record.refusal))
-        ordered = sorted(refusals, key=lambda pair: (list(SiteRule).index(pair[1].rule), pair[0], pair[1].reason))
+        ordered = sorted(refusals, key=_by_rule_and_node)
         if workload.envelope.trial:  # its count is not final while a node still checks
             ordered.sort(key=lambda pair: pair[1].rule is not SiteRule.RULES_PENDING)
-        return (ordered[0][1].rule.value, message_of(ordered)) if ordered else None
+        if not ordered:
+            return None
+        _, first_refusal = ordered[0]
+        return first_refusal.rule.value, message_of(ordered)
 
     def rule_revisions(self, workload: AnchoredWorkload) -> frozenset[tuple[PeerId, tuple[int, ...]]]:
         """Returns the sites' revisions of their rules for the workload's datasets, so that a caller can detect a change."""

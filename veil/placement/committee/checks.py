@@ -14,7 +14,7 @@ from veil.placement.local import Local
 from veil.placement.ports import EpochParts
 from veil.placement.rules import draws
 from veil.placement.rules.apart import excluded_nodes, unfounded_exclusions
-from veil.placement.rules.company import has_company, keeps_company, most_answer
+from veil.placement.rules.company import enough_strangers_answer, has_company, keeps_company
 from veil.placement.rules.decision import possible_checkers
 from veil.placement.rules.eligibility import (
     candidates_of,
@@ -284,7 +284,7 @@ def company_answers(case: Case) -> Objection | None:
     alive = [peer for peer in map(PeerId, case.open.candidates) if peer in case.commits or not local.is_gone(peer)]
     if len(alive) == len(case.commits) or not compatibility.FIRST_HAND.is_in(local.view.policy().least_version):
         return None
-    if most_answer(local.view, ObjectId(case.open.object_id), alive, case.commits):
+    if enough_strangers_answer(local.view, ObjectId(case.open.object_id), alive, case.commits):
         return None
     return Objection(reasons.FEW_CANDIDATES, "most nodes of other organisations do not answer", wait=True)
 

@@ -1,8 +1,12 @@
-"""Makes what a committee member releases of a result, once the round is checked and journalled.
+"""Builds a committee member's answer to a round: its partial decryption of the result.
 
-The key epoch alone decides the form, so no opening or request can ask for more. Where the epoch seals its marks, the coordinator
-gets the member's part of "none fits", and each candidate's row is sealed to that candidate. The member keeps the ciphertexts, the
-lot, and the rows of places that no committed candidate has.
+The member calls this once it has checked the round and written it to its journal. The key epoch alone decides the answer's form,
+so a coordinator cannot ask for more:
+
+- If the epoch seals its marks, the coordinator can read only the partial of the row that says "no candidate fits". The partial of
+  each candidate's row, its *mark*, is sealed to that candidate. The member reveals neither the ciphertexts, nor the lot that
+  orders the candidates, nor the rows that belong to no candidate that has committed to its telemetry.
+- Otherwise the coordinator gets the encrypted result, and a partial of all of it.
 """
 
 from collections.abc import Sequence
@@ -35,11 +39,12 @@ def release_of(local: Local, epoch: KeyEpoch, decryptor: Decryptor, entry: Reque
 def _seal_release(
     local: Local, decryptor: Decryptor, entry: Request, order: Sequence[PeerId], ciphertexts: bytes
 ) -> SealedRelease:
-    groups = [(NONE_FITS_ROW,), *((order.index(peer), NONE_FITS_ROW) for peer in entry.commits)]
-    none_fits, *marks = decryptor.partials(ciphertexts, entry.request.members, groups)
+    """Returns the partial of "none fits" for the coordinator, and one sealed box for each candidate that has committed."""
+    row_groups = [(NONE_FITS_ROW,), *((order.index(peer), NONE_FITS_ROW) for peer in entry.commits)]
+    none_fits, *marks = decryptor.partials(ciphertexts, entry.request.members, row_groups)
     partial = _make_partial(entry, decryptor.member, none_fits)
-    parts = [structs.replace(partial, partial=mark) for mark in marks]
-    boxes = tuple(_seal_box(local, part, peer) for part, peer in zip(parts, entry.commits, strict=True))
+    mark_partials = [structs.replace(partial, partial=mark) for mark in marks]
+    boxes = tuple(_seal_box(local, mark, peer) for mark, peer in zip(mark_partials, entry.commits, strict=True))
     return SealedRelease(partial=local.sign(partial), boxes=boxes)
 
 

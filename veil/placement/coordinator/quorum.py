@@ -4,8 +4,8 @@ One member more than the threshold is asked where that many are alive, so that a
 evaluates differently or lies, the quorum is enlarged once, by one member; after that, what is there decides. A member never makes
 partials for a third quorum, so none is ever formed.
 
-A member that has too much to do says so at once. If too few are left, the round ends before any member works for it. If one alone
-is behind, the others go on, and it is asked once more when the first of them has evaluated: by then it has done some, too.
+A busy member says so at once. If too few others are left, the round ends before any member works for it. Otherwise the others go
+on, and the busy member is asked once more when the first of them has evaluated: by then its own queue is shorter, too.
 """
 
 from collections.abc import Iterable, Sequence
@@ -33,7 +33,7 @@ class MemberOrder:
         self.liars |= {(epoch, member) for member in liars}
 
     def in_order(self, parts: EpochParts, object_id: ObjectId) -> list[int]:
-        """Returns the key holders that are not gone: this node, the prompt ones, the others.
+        """Returns the live members' indexes in the order of asking: this node, prompt members, silent ones, then liars.
 
         Each workload has its own order, which spreads the work over a large committee. The order is the same in each of its
         rounds, because members confirm only what they saw of the round before.

@@ -1,14 +1,16 @@
 """Decides whether a round has *company*: enough nodes of other organisations that its result singles none of them out.
 
-Where a replica goes tells its owner something about the nodes that it could have gone to, and less of each the more they are. So
-a workload that selects a few nodes of strangers needs permission: the operators of such nodes give it by a label, or the registry
-by a role. Nodes of its own organisation need none. They are no company either: the asker knows their answer.
+Where a replica goes tells its owner (the *asker*) something about the nodes that it could have gone to. The more nodes a round
+asks, the less the owner learns of each. So a workload needs permission to select only a few nodes of other organisations. Their
+operators give it by a label, or the registry by a role.
 
-A node that the asker's organisation handed to another account is both: that account has given no permission, and the asker may
-well know its answer. So it is no company for the nodes of other organisations.
+- *Strangers* are the nodes of other accounts that have given no permission.
+- *Relatives* are the nodes of the asker's own organisation. They do not count as company, because the asker knows their answer.
+- A node that the asker's organisation has handed to another account is both: that account has given no permission, and the asker
+  may well know the node's answer. So it is no company for the nodes of other organisations.
 
 A site that has approved an owner for a dataset has given permission for the workloads that mount it, and for no others. A site
-that has not is no candidate of such a workload, so naming a dataset never narrows a round down to strangers.
+without that approval is no candidate of such a workload, so naming a dataset never narrows a round down to strangers.
 """
 
 from collections import Counter
@@ -26,20 +28,18 @@ from veil.wire.offers import LEAVE_LABEL, NodeOffers
 
 
 def has_company(view: ClusterView, object_id: ObjectId, envelope: Envelope) -> bool:
-    """True if the workload selects no strangers, or the cluster's number of them; all that there are, in a smaller cluster.
+    """True if the workload selects no strangers, at least ``min_candidates`` of them, or all that it could run on.
 
-    How many there are is a matter of taints as well: no workload can put them on others' nodes. A node affinity selects as a
-    selector does, also by leaving nodes out. All its terms count as one selection, because a round asks them together. A list of
-    organisations selects too, be it the namespace's.
+    Taints reduce the nodes that it could run on, because no workload can put taints on others' nodes. A node affinity selects as
+    a selector does, also by leaving nodes out. All its terms count as one selection, because a round asks them together. A list
+    of organisations selects too, even if it is the namespace's.
     """
     if not (envelope.selected_labels or envelope.node_affinity or envelope.vouched_labels or organisations_for(view, envelope)):
         return True
     strangers = strangers_of(view, object_id)
     unselective = structs.replace(envelope, node_selector={}, node_affinity=(), runtime_class="", vouched_labels=False)
-    chosen, askable = (
-        strangers & eligible_nodes(view, envelope),
-        strangers & eligible_nodes(view, unselective, of_any_organisation=True),
-    )
+    chosen = strangers & eligible_nodes(view, envelope)
+    askable = strangers & eligible_nodes(view, unselective, of_any_organisation=True)
     return _are_enough(chosen, askable, relatives_of(view, object_id), view.policy().min_candidates)
 
 
@@ -57,7 +57,9 @@ def keeps_company(
     return _are_enough(chosen, askable, relatives_of(view, workload.object_id), min(view.policy().min_candidates, most))
 
 
-def most_answer(view: ClusterView, object_id: ObjectId, asked: Iterable[PeerId], answered: Collection[PeerId]) -> bool:
+def enough_strangers_answer(
+    view: ClusterView, object_id: ObjectId, asked: Iterable[PeerId], answered: Collection[PeerId]
+) -> bool:
     """True unless most of the ``asked`` strangers are silent. One organisation's silence does not count, or it could stop rounds.
 
     A coordinator can make honest nodes silent, for example by using up their pads, and so narrow a round down to the others.
@@ -73,6 +75,7 @@ def most_answer(view: ClusterView, object_id: ObjectId, asked: Iterable[PeerId],
 
 
 def _are_enough(chosen: set[PeerId], askable: set[PeerId], relatives: set[PeerId], least: int) -> bool:
+    """True if no stranger is chosen, or at least ``least``, or all askable ones. Relatives count only among themselves."""
     if chosen - relatives:
         chosen, askable = chosen - relatives, askable - relatives
     return not chosen or len(chosen) >= min(least, len(askable))
@@ -92,10 +95,10 @@ def strangers_of(view: ClusterView, object_id: ObjectId) -> set[PeerId]:
     workload = find_workload(view, object_id)
     sites = approving_sites(view, workload.envelope) if workload is not None else set()
     rows = view.nodes()
-    closed = rows.derived(
+    unpermitting = rows.derived(
         ("strangers", asker.accounts), lambda: frozenset(row.peer for row in rows if not _is_open_to(row, asker))
     )
-    return set(closed) - sites
+    return set(unpermitting) - sites
 
 
 def may_be_asked_alone(view: ClusterView, object_id: ObjectId, peer: PeerId) -> bool:
@@ -105,11 +108,11 @@ def may_be_asked_alone(view: ClusterView, object_id: ObjectId, peer: PeerId) -> 
 
 def permissions_of(view: ClusterView, workload: AnchoredWorkload, peers: Iterable[PeerId]) -> frozenset[tuple[object, ...]]:
     """Returns each of ``peers`` with what it publicly permits the workload: to leave data, and to use parts of its machine."""
-    closed = strangers_of(view, workload.object_id) if workload.envelope.steering.leaves_data else set()
+    strangers = strangers_of(view, workload.object_id) if workload.envelope.steering.leaves_data else set()
     rows, permissions = view.nodes().by_peer, set[tuple[object, ...]]()
     for peer in peers:
         offers = info.offers if (info := rows[peer].info) is not None else NodeOffers()
-        permissions.add((peer, peer not in closed, offers.network, offers.pid, offers.ipc, offers.nfs, offers.ports))
+        permissions.add((peer, peer not in strangers, offers.network, offers.pid, offers.ipc, offers.nfs, offers.ports))
     return frozenset(permissions)
 
 

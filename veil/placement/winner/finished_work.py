@@ -1,7 +1,8 @@
-"""Remembers the work for every node that has succeeded on this one.
+"""Remembers which workloads that run once on every node have already succeeded on this node.
 
-While a node is away, another may get the number of its finished replica, and the node then gets a free number. That replica
-counts as done without a second run. Only the node has to remember this, so it holds under any coordinator.
+While a node is away, another node may get the number of its finished replica. When the first node returns, it gets a replica with
+a free number, and reports it as succeeded without running it again. Only the node has to remember this, so it works under any
+coordinator.
 """
 
 from veil.placement.log.leaves import leaf_of
@@ -16,7 +17,10 @@ ALREADY_DONE = InstanceStatus(phase="Succeeded", reason="Completed", message="it
 
 
 class FinishedWork:
-    """Keeps in the journal which round's replica of a template has succeeded here. Its methods raise StorageUnavailable."""
+    """Records in the journal, for each template, the round whose replica succeeded here first.
+
+    Its methods raise StorageUnavailable.
+    """
 
     def __init__(self, view: ClusterView, counters: CounterTable) -> None:
         self._view = view
@@ -24,21 +28,24 @@ class FinishedWork:
 
     def has(self, workload: AnchoredWorkload) -> bool:
         """True if the workload is for every node, and its present template has succeeded here."""
-        return bool(self._first_round(workload, workload.generation))
+        return bool(self._successful_round(workload, workload.generation))
 
     def note_success(self, binding: Binding) -> None:
         """Notes the first success of a template that is for every node."""
         workload = find_workload(self._view, binding.object_id)
-        if workload is not None and workload.envelope.steering.every_node and not self._first_round(workload, binding.generation):
+        if workload is None or not workload.envelope.steering.every_node:
+            return
+        if not self._successful_round(workload, binding.generation):
             self._counters.raise_to(_counter_name(workload, binding.generation), _round_number(binding))
 
     def is_repeat(self, binding: Binding) -> bool:
         """True if another replica of the binding's template has succeeded here."""
         workload = find_workload(self._view, binding.object_id)
-        first = self._first_round(workload, binding.generation) if workload is not None else 0
-        return bool(first) and first != _round_number(binding)
+        successful_round = self._successful_round(workload, binding.generation) if workload is not None else 0
+        return bool(successful_round) and successful_round != _round_number(binding)
 
-    def _first_round(self, workload: AnchoredWorkload, generation: int) -> int:
+    def _successful_round(self, workload: AnchoredWorkload, generation: int) -> int:
+        """Returns the :func:`_round_number` of the template's first success here; 0 if there is none."""
         return self._counters.value(_counter_name(workload, generation)) if workload.envelope.steering.every_node else 0
 
 

@@ -1,6 +1,8 @@
-"""Lets home nodes ask the winners for the full reason why replicas do not run, as they ask for logs.
+"""Defines how a home node asks the node of a replica for the full error text when the replica does not run.
 
-A status goes to coordinators, too, and names nothing of a template that is sealed.
+"Words" are that text, as the runtime or the image registry gave it. A status omits it, because a status also goes to
+coordinators, and must reveal nothing of a sealed template. These messages serve nodes before 0.9.0; later releases send the text
+in the status record (:mod:`veil.node.peers.words`).
 """
 
 from typing import Annotated
@@ -19,13 +21,13 @@ REPLICAS_MAX = 4096
 
 
 class WordsQuestion(Message, frozen=True, tag="veil/words-question.1"):
-    """Asks for the full reasons of all replicas of these workloads that the receiver is to run."""
+    """Asks for the error texts of the receiver's replicas of these workloads."""
 
     objects: Annotated[tuple[Bytes32, ...], Meta(max_length=OBJECTS_MAX)]
 
 
 class ReplicaWords(Message, frozen=True, tag="veil/replica-words.1"):
-    """Holds the words that stand for the message of a status with ``reason``."""
+    """Holds one replica's error text in ``words``. It replaces the message of a status that has this ``reason``."""
 
     object_id: Bytes32
     generation: UInt
@@ -35,6 +37,6 @@ class ReplicaWords(Message, frozen=True, tag="veil/replica-words.1"):
 
 
 class WordsAnswer(Message, frozen=True, tag="veil/words-answer.1"):
-    """Lists the full reasons, only for workloads whose logs the asker may read."""
+    """Lists the error texts, only for workloads whose logs the asking node may read."""
 
     replicas: Annotated[tuple[ReplicaWords, ...], Meta(max_length=REPLICAS_MAX)]

@@ -1,7 +1,11 @@
 """Tracks the places that a workload's replicas can take over, and those that are about to fall vacant.
 
-The coordinator hears itself when a replica of an earlier template stops, and when one of a Job succeeds. Of other workloads'
-places it is told. Each place is offered once. Nothing here is durable: what is not known costs a decision.
+A *place* is the room that a node keeps after a replica has ended, or for a place pool. Another replica can take it over without
+an encrypted decision (:mod:`veil.placement.log.takeovers`). The workload that may do so is the place's *heir*.
+
+The coordinator learns from statuses that a replica of an earlier template has stopped, or that one of a Job has succeeded. The
+places of other workloads arrive in ``OfferedPlaces``. Each place is offered to a replica once. Nothing here is durable, because a
+forgotten place only costs a decision.
 
 A successor waits up to 15 s (3 s in ``dev``) for its predecessor to stop.
 """
@@ -49,7 +53,7 @@ class KnownPlaces:
         self._to_prompt: list[Lease] = []
 
     def note_retired(self, key: ReplicaKey, lease: Lease | None) -> None:
-        """Notes that a retired replica's place will fall vacant, if the replica was ready and makes way for another template."""
+        """Notes that a retired replica's place will fall vacant, if the replica was ready and a new template replaces it."""
         workload = find_workload(self.local.view, key.object_id)
         is_replaced = workload is not None and workload.generation != key.generation
         if is_replaced and lease is not None and lease.status.ready and takeovers.are_allowed(self.local.view):
@@ -59,7 +63,10 @@ class KnownPlaces:
             ending.setdefault(key, self.local.now())
 
     def prompt_holders(self) -> Effects:
-        """Sends newly retired holders their proofs. They answer with a renewal, and so are told to stop at once."""
+        """Sends the holder of each newly retired replica its proof of placement.
+
+        The holder answers with a renewal, and the reply to that tells it to stop, earlier than at its next regular renewal.
+        """
         leases, self._to_prompt = self._to_prompt, []
         return [self.local.send(lease.peer, lease.bound) for lease in leases]
 
@@ -79,7 +86,10 @@ class KnownPlaces:
             self._add(key.object_id, place)
 
     def on_offered(self, sender: PeerId, offered: OfferedPlaces) -> None:
-        """Records the places that a home node offers, or that a node offers of its own. Only home nodes hand out a pool's."""
+        """Records the places that a home node offers, or that a node offers of its own. Only home nodes hand out a pool's.
+
+        A home node's offer without places means that a pool is still being placed, so the workload waits for it.
+        """
         heir, view = ObjectId(offered.object_id), self.local.view
         is_home = sender in view.homes(heir)
         if is_home and find_workload(view, heir) is not None:
@@ -99,7 +109,9 @@ class KnownPlaces:
         """Forgets expired places, and returns the workloads that have or expect a place."""
         now, longest_s = self.local.now(), self.local.settings.hold_s
         for heir, inheritance in list(self._by_heir.items()):
-            inheritance.vacant = {leaf: entry for leaf, entry in inheritance.vacant.items() if now < entry[1]}
+            inheritance.vacant = {
+                leaf: (place, until_s) for leaf, (place, until_s) in inheritance.vacant.items() if now < until_s
+            }
             inheritance.ending = {key: since_s for key, since_s in inheritance.ending.items() if now < since_s + longest_s}
             if not inheritance.vacant and not inheritance.ending and now >= inheritance.pool_until_s:
                 del self._by_heir[heir]
@@ -110,12 +122,13 @@ class KnownPlaces:
 
     def ending_count(self, heir: ObjectId) -> int:
         """Returns how many places are about to fall vacant."""
-        since_s = self.local.now() - AWAITED_RENEWALS * self.local.settings.renew_s
-        return sum(at_s > since_s for at_s in self._by_heir[heir].ending.values())
+        oldest_s = self.local.now() - AWAITED_RENEWALS * self.local.settings.renew_s
+        return sum(since_s > oldest_s for since_s in self._by_heir[heir].ending.values())
 
     def awaits_pool(self, heir: ObjectId) -> bool:
         return self.local.now() < self._by_heir[heir].pool_until_s
 
     def use(self, heir: ObjectId, place: Bound) -> None:
+        """Takes a place off the vacant ones, and remembers it so that a repeated offer does not bring it back."""
         del self._by_heir[heir].vacant[hash_of(place.leaf)]
         self._used[hash_of(place.leaf)] = None
