@@ -40,7 +40,7 @@ wrote."""
 _DIGEST = re.compile(r"sha256:[0-9a-f]{64}")
 _OTHER_DIGEST = re.compile(r"([a-z0-9]+(?:[+._-][a-z0-9]+)*):[a-zA-Z0-9=_-]+")
 _MACHINES = {"x86_64": "amd64", "x86-64": "amd64", "aarch64": "arm64"}
-_PLAINEST = {"amd64": "v1", "arm64": "v8"}
+_BASELINE_VARIANTS = {"amd64": "v1", "arm64": "v8"}
 """The variant that every machine of this architecture can run."""
 
 
@@ -144,41 +144,45 @@ def _manifest(document: dict[str, Any], raw: bytes, media_type: str, name: str) 
 
 
 def _choose(index: dict[str, Any], name: str) -> Descriptor:
-    """The entry for linux on this machine; an entry without a platform will do if none says it is ours.
+    """Returns the index's entry for Linux on this architecture, or else one without a platform. Raises ImageUnavailable.
 
-    Of several variants of the processor the plainest: it runs on every machine of the architecture.
+    Among several variants of the processor it takes the lowest, which runs on every machine of the architecture.
     """
     wanted = architecture()
     entries = [entry for entry in index.get("manifests") or [] if isinstance(entry, dict) and _is_image(entry)]
     fitting = [entry for entry in entries if _platform(entry) == f"linux/{wanted}"]
-    ours = sorted(fitting, key=lambda entry: _variant(entry, wanted)) or [one for one in entries if not one.get("platform")]
+    ours = sorted(fitting, key=lambda entry: _variant(entry, wanted)) or [entry for entry in entries if not entry.get("platform")]
     if not ours:
-        has = ", ".join(sorted({_platform(entry) for entry in entries})) or "nothing"
-        raise ImageUnavailable(f"image {name} {NO_SUCH_PLATFORM}{wanted}, only for {has}", hint="use an image for this machine")
+        available = ", ".join(sorted({_platform(entry) for entry in entries})) or "nothing"
+        raise ImageUnavailable(
+            f"image {name} {NO_SUCH_PLATFORM}{wanted}, only for {available}", hint="use an image for this machine"
+        )
     return _descriptor(ours[0], name, MAX_MANIFEST_BYTES)
 
 
 def _is_image(entry: Mapping[str, Any]) -> bool:
-    """An index may list anything beside images: signatures, lists of contents, kinds that are yet to come."""
+    """True if an index's entry is an image or another index. An index may also list signatures and other artifacts."""
     types = ("", *INDEX_TYPES, *MANIFEST_TYPES)
     return (entry.get("mediaType") or "") in types and (entry.get("artifactType") or "") in CONFIG_TYPES
 
 
 def _platform(entry: Mapping[str, Any]) -> str:
-    """Returns an entry's platform with the features that it needs: those of ``os.features`` must all be there, and linux here has
-    none by name.
+    """Returns an entry's platform as text, such as ``linux/amd64``.
+
+    Required ``os.features`` are appended, so that such an entry never matches: this machine offers no named features.
     """
-    said: Mapping[str, Any] = entry.get("platform") or {}
-    machine = str(said.get("architecture") or "unknown")
-    needs = said.get("os.features") or []
-    return f"{said.get('os') or 'linux'}/{_MACHINES.get(machine, machine)}" + (
-        f" with {', '.join(map(str, needs))}" if needs else ""
+    declared: Mapping[str, Any] = entry.get("platform") or {}
+    machine = str(declared.get("architecture") or "unknown")
+    features = declared.get("os.features") or []
+    return f"{declared.get('os') or 'linux'}/{_MACHINES.get(machine, machine)}" + (
+        f" with {', '.join(map(str, features))}" if features else ""
     )
 
 
 def _variant(entry: Mapping[str, Any], machine: str) -> list[int]:
-    said = str(entry["platform"].get("variant") or "")
-    return [] if said == _PLAINEST.get(machine) else [int(part) for part in re.findall(r"\d+", said)]
+    """Returns a key that sorts an entry's processor variant, with the baseline first."""
+    variant = str(entry["platform"].get("variant") or "")
+    return [] if variant == _BASELINE_VARIANTS.get(machine) else [int(part) for part in re.findall(r"\d+", variant)]
 
 
 def architecture() -> str:
@@ -200,7 +204,7 @@ def _descriptor(value: Any, name: str, max_bytes: int) -> Descriptor:
 
 
 def _embedded(text: Any, digest: str, size: int) -> bytes:
-    """Empty for what is not there, or not the content: that is fetched then."""
+    """Returns the content that a descriptor embeds; empty if it is missing or wrong, so that the caller fetches it."""
     try:
         data = base64.b64decode(text or "", validate=True)
     except (TypeError, ValueError):

@@ -28,7 +28,7 @@ from veil.runtime.images.reference import ImageReference, check_registry, is_loo
 ATTEMPTS = 3
 BACKOFF_MAX_S = 5.0
 BLOB_PAUSE_S = 1.0
-"""The pause after an attempt at a blob that brought nothing is this, times the number of such attempts."""
+"""The pause before the next attempt at a blob is this, times the number of attempts in a row that brought no bytes."""
 
 CONNECT_TIMEOUT_S = 10.0
 READ_TIMEOUT_S = 30.0
@@ -40,9 +40,9 @@ PAUSE_MAX_S = 20.0
 ANSWER_MAX_BYTES = 64 << 10
 """The largest answer with a token or an error. A token has to fit into a header, and has some 5 KB at most."""
 
-WORDS_MAX_CHARS = 200
-_REFUSED = (401, 403, 404)
-"""What may be due to a login. Some registries deny that there is an image for others."""
+ERROR_TEXT_MAX_CHARS = 200
+_MAYBE_LOGIN = (401, 403, 404)
+"""A missing or wrong login can cause these statuses. Some registries answer 404 for an image that the caller may not see."""
 
 _NO_TAG = (403, 404)
 """What registries answer for a tag that they lack: Artifactory may say 403."""
@@ -62,8 +62,8 @@ _FIELD = re.compile(r'(\w+)=(?:"([^"]*)"|([^\s",]+))')
 class _TryAgain(Exception):
     """The registry failed in a way that may pass. ``after_s``: the pause that it asks for."""
 
-    def __init__(self, words: str, after_s: float = 0.0) -> None:
-        super().__init__(words)
+    def __init__(self, message: str, after_s: float = 0.0) -> None:
+        super().__init__(message)
         self.after_s = after_s
 
 
@@ -86,9 +86,9 @@ class _Errors(msgspec.Struct):
 
 
 class RegistrySource:
-    """One image of one registry, which is in ``hosts`` with all that it refers to. Use as ``async with``.
+    """Reads one image from its registry. Every request, also after a redirect, must go to ``hosts``. Use as ``async with``.
 
-    With the URL of a ``mirror``, that is asked in the registry's place, and ``login`` is the mirror's.
+    With the URL of a ``mirror``, it asks the mirror instead of the registry, and ``login`` is the mirror's.
     """
 
     def __init__(
@@ -108,7 +108,7 @@ class RegistrySource:
         """Tells a mirror of several registries which one is meant, as containerd does."""
         self._known = known or KnownManifests()
         self._login = usable(login)
-        self._elsewhere = elsewhere(login)
+        self._login_hint = elsewhere(login)
         self._authorization = ""
         self._requests = Requests(hosts, connect_s=CONNECT_TIMEOUT_S, silence_s=READ_TIMEOUT_S)
 
@@ -143,7 +143,7 @@ class RegistrySource:
         return (await self._manifest(digest, kind="referrers", absent=_NO_REFERRERS))[0] or None
 
     async def tags(self) -> list[str]:
-        """Returns the repository's tags. A registry may make its pages as short as it likes, so the last one brings none."""
+        """Returns the repository's tags. A registry may cut its pages short, so this reads on until a page has no new tag."""
         tags: dict[str, None] = {}
         query = ""
         for _ in range(TAG_PAGES_MAX):
@@ -160,20 +160,22 @@ class RegistrySource:
 
     async def blob(self, descriptor: Descriptor) -> AsyncIterator[bytes]:
         """Yields a blob in pieces; a transfer that breaks off goes on where it was, as long as it gets any further."""
-        done, in_vain = 0, 0
+        done_bytes, fruitless_attempts = 0, 0
         while True:
-            before = done
+            before_bytes = done_bytes
             try:
-                async with aclosing(self._rest(descriptor, done)) as rest:
+                async with aclosing(self._blob_from(descriptor, done_bytes)) as rest:
                     async for chunk in rest:
-                        done += len(chunk)
+                        done_bytes += len(chunk)
                         yield chunk
                 return
             except (RequestFailed, TimeoutError, _TryAgain) as error:
-                in_vain = in_vain + 1 if done == before else 0
-                if in_vain == ATTEMPTS:
+                fruitless_attempts = fruitless_attempts + 1 if done_bytes == before_bytes else 0
+                if fruitless_attempts == ATTEMPTS:
                     raise self._unavailable(f"blob {descriptor.digest}: {error or type(error).__name__}") from error
-                await asyncio.sleep(max(error.after_s if isinstance(error, _TryAgain) else 0.0, BLOB_PAUSE_S * in_vain))
+                await asyncio.sleep(
+                    max(error.after_s if isinstance(error, _TryAgain) else 0.0, BLOB_PAUSE_S * fruitless_attempts)
+                )
             except LimitExceeded as error:
                 raise DigestMismatch(
                     f"blob {descriptor.digest} is longer than its {descriptor.size_bytes} bytes", hint="do not use this registry"
@@ -181,18 +183,18 @@ class RegistrySource:
             except Forbidden as error:
                 raise self._forbidden(error) from error
 
-    async def _rest(self, descriptor: Descriptor, done: int) -> AsyncGenerator[bytes, None]:
-        """All but the first ``done`` bytes, also from a registry that can only begin anew."""
-        headers = {"Range": f"bytes={done}-"} if done else {}
+    async def _blob_from(self, descriptor: Descriptor, offset: int) -> AsyncGenerator[bytes, None]:
+        """Yields a blob from ``offset`` on. If the registry ignores the range and sends all of it, the beginning is skipped."""
+        headers = {"Range": f"bytes={offset}-"} if offset else {}
         async with self._ask("GET", f"/v2/{self._repository}/blobs/{descriptor.digest}", headers) as response:
-            known = done if response.status == 200 else 0
-            async for chunk in response.chunks(max_bytes=descriptor.size_bytes - done + known):
-                if len(chunk) > known:
-                    yield chunk[known:]
-                known = max(0, known - len(chunk))
+            skip_bytes = offset if response.status == 200 else 0
+            async for chunk in response.chunks(max_bytes=descriptor.size_bytes - offset + skip_bytes):
+                if len(chunk) > skip_bytes:
+                    yield chunk[skip_bytes:]
+                skip_bytes = max(0, skip_bytes - len(chunk))
 
     async def _manifest(self, wanted: str, *, kind: str = "manifests", absent: Sequence[int] = ()) -> tuple[bytes, str]:
-        """Empty if the status is one of ``absent``."""
+        """Returns a manifest, or another document of this ``kind``, with its media type; empty if the status is in ``absent``."""
         path = f"/v2/{self._repository}/{kind}/{wanted}"
         try:
             async for attempt in AsyncRetrying(
@@ -202,7 +204,7 @@ class RegistrySource:
                 reraise=True,
             ):
                 with attempt:
-                    return await self._unchanged(path) or await self._fetched(path, absent)
+                    return await self._cached_if_current(path) or await self._fetch_manifest(path, absent)
         except LimitExceeded as error:
             raise ImageUnavailable(f"a manifest of over {MAX_MANIFEST_BYTES} bytes", hint="this image cannot be used") from error
         except (RequestFailed, TimeoutError, _TryAgain) as error:
@@ -211,14 +213,14 @@ class RegistrySource:
             raise self._forbidden(error) from error
         raise AssertionError("AsyncRetrying ends by return or raise")
 
-    async def _unchanged(self, path: str) -> tuple[bytes, str] | None:
+    async def _cached_if_current(self, path: str) -> tuple[bytes, str] | None:
         """Returns the manifest that came from ``path`` before, if the registry says that it would send the same."""
         if (known := self._known.get(self._endpoint + path)) is None:
             return None
         async with self._ask("HEAD", path, _ACCEPT, _NO_HEAD) as response:
             return known if response.status == 200 and response.headers.get(_DIGEST_HEADER) == sha256(known[0]) else None
 
-    async def _fetched(self, path: str, absent: Sequence[int]) -> tuple[bytes, str]:
+    async def _fetch_manifest(self, path: str, absent: Sequence[int]) -> tuple[bytes, str]:
         async with self._ask("GET", path, _ACCEPT, absent) as response:
             if response.status in absent:
                 return b"", ""
@@ -230,9 +232,12 @@ class RegistrySource:
 
     @asynccontextmanager
     async def _ask(
-        self, method: str, path: str, headers: Mapping[str, str], also: Sequence[int] = ()
+        self, method: str, path: str, headers: Mapping[str, str], also_accepted: Sequence[int] = ()
     ) -> AsyncIterator[ServerAnswer]:
-        """Asks with a token if one is wanted, through redirects; yields a 200, a status in ``also``, or a 206 for a part."""
+        """Sends a request, logs in if the registry demands it, and follows redirects.
+
+        It yields a response with the status 200, 206 for a range, or one in ``also_accepted``.
+        """
         url, renewed = self._endpoint + path + self._query, False
         for _ in range(MAX_REDIRECTS + 2):
             async with self._request(method, url, headers) as response:
@@ -241,21 +246,21 @@ class RegistrySource:
                     await self._authenticate(response.headers.getall("WWW-Authenticate", []))
                 elif response.status in (301, 302, 303, 307, 308):
                     url = self._redirected(url, response.headers.get("Location", ""))
-                elif response.status in (200, *also) or (response.status == 206 and "Range" in headers):
+                elif response.status in (200, *also_accepted) or (response.status == 206 and "Range" in headers):
                     yield response
                     return
                 else:
-                    words = _words(response.status, urlsplit(url).netloc) + await _own_words(response)
-                    words += self._elsewhere if response.status in _REFUSED else ""
-                    after_s = _seconds(response.headers.get("Retry-After", ""))
+                    message = _describe_status(response.status, urlsplit(url).netloc) + await _read_error_text(response)
+                    message += self._login_hint if response.status in _MAYBE_LOGIN else ""
+                    after_s = _retry_after_s(response.headers.get("Retry-After", ""))
                     if (response.status != 429 and response.status < 500) or after_s > PAUSE_MAX_S:
-                        raise self._unavailable(words + (f", and asks for {after_s:.0f} s without requests" if after_s else ""))
-                    raise _TryAgain(words, after_s)
+                        raise self._unavailable(message + (f", and asks for {after_s:.0f} s without requests" if after_s else ""))
+                    raise _TryAgain(message, after_s)
         raise self._unavailable(f"over {MAX_REDIRECTS} redirects")
 
     def _request(self, method: str, url: str, headers: Mapping[str, str]) -> AbstractAsyncContextManager[ServerAnswer]:
-        own = urlsplit(url).netloc == urlsplit(self._endpoint).netloc
-        token = {"Authorization": self._authorization} if self._authorization and own else {}
+        is_registry = urlsplit(url).netloc == urlsplit(self._endpoint).netloc
+        token = {"Authorization": self._authorization} if self._authorization and is_registry else {}
         return self._requests.request(method, url, headers={**headers, **token})
 
     def _redirected(self, url: str, location: str) -> str:
@@ -269,22 +274,22 @@ class RegistrySource:
         return target
 
     async def _authenticate(self, challenges: Sequence[str]) -> None:
-        """Logs in as the registry wants it: by a token, for the login or anonymous, or by the login itself."""
-        wanted = _challenges(challenges)
-        fields = wanted.get("bearer", {})
+        """Logs in as the registry demands: with a bearer token, which may be anonymous, or with the user name and password."""
+        offered = _challenges(challenges)
+        fields = offered.get("bearer", {})
         realm = fields.pop("realm", "")
-        if not realm and "basic" in wanted and self._login is not None and self._login.password.reveal():
+        if not realm and "basic" in offered and self._login is not None and self._login.password.reveal():
             self._authorization = self._login.basic
             return
         if not realm:
-            kind = "it requires a login" if self._login is None else "it does not accept this kind of login"
-            raise self._unavailable(kind + self._elsewhere)
+            problem = "it requires a login" if self._login is None else "it does not accept this kind of login"
+            raise self._unavailable(problem + self._login_hint)
         fields.setdefault("scope", f"repository:{self._repository}:pull")
         token = await self._token(self._redirected(self._endpoint, realm), fields)
         self._authorization = f"Bearer {token}"
 
     async def _token(self, realm: str, fields: dict[str, str]) -> str:
-        """Docker's token authentication; with an identity token OAuth 2's refresh."""
+        """Fetches a bearer token: by OAuth 2's refresh if the login has an identity token, else by Docker's token protocol."""
         login = self._login
         if login is not None and (refresh := login.identity_token.reveal().decode()):
             form = {**fields, "grant_type": "refresh_token", "refresh_token": refresh, "client_id": "veil"}
@@ -295,7 +300,7 @@ class RegistrySource:
         async with request as response:
             if response.status != 200:
                 whose = "anonymous" if login is None else f"of {login.words}"
-                raise self._unavailable(f"no token {whose}: status {response.status}{self._elsewhere}")
+                raise self._unavailable(f"no token {whose}: status {response.status}{self._login_hint}")
             try:
                 answer = await response.decode(_Token, max_bytes=ANSWER_MAX_BYTES)
             except (LimitExceeded, WireInvalid) as error:
@@ -316,13 +321,13 @@ class RegistrySource:
 
 
 def _challenges(headers: Sequence[str]) -> dict[str, dict[str, str]]:
-    """The fields of each kind of login that is offered, however many there are in one header (RFC 9110, 11.6.1)."""
-    found = {}
+    """Returns the fields of each offered login scheme. One header may offer several (RFC 9110, 11.6.1)."""
+    schemes = {}
     for header in headers:
         _, *parts = _SCHEME.split(header)
         for kind, fields in zip(parts[::2], parts[1::2], strict=True):
-            found[kind.lower()] = {name: quoted or plain for name, quoted, plain in _FIELD.findall(fields)}
-    return found
+            schemes[kind.lower()] = {name: quoted or plain for name, quoted, plain in _FIELD.findall(fields)}
+    return schemes
 
 
 def _pause_s(state: RetryCallState) -> float:
@@ -332,7 +337,7 @@ def _pause_s(state: RetryCallState) -> float:
     return max(asked_s, wait_random_exponential(multiplier=0.2, max=BACKOFF_MAX_S)(state))
 
 
-def _seconds(text: str) -> float:
+def _retry_after_s(text: str) -> float:
     """Returns the seconds of a Retry-After, which may be a date, too."""
     if text.strip().isdecimal():
         return float(text)
@@ -342,16 +347,16 @@ def _seconds(text: str) -> float:
         return 0.0
 
 
-async def _own_words(response: ServerAnswer) -> str:
-    """What the registry itself says, if it says it as the specification has it."""
+async def _read_error_text(response: ServerAnswer) -> str:
+    """Returns the registry's own error message after a colon; empty unless the body has the form of the specification."""
     try:
         (first, *_) = (await response.decode(_Errors, max_bytes=ANSWER_MAX_BYTES)).errors
     except (ValueError, LimitExceeded, WireInvalid, RequestFailed, TimeoutError):
         return ""
-    said = " ".join(str(first.message or first.code or "").split())
-    return f": {said[:WORDS_MAX_CHARS]}" if said else ""
+    text = " ".join(str(first.message or first.code or "").split())
+    return f": {text[:ERROR_TEXT_MAX_CHARS]}" if text else ""
 
 
-def _words(status: int, host: str) -> str:
-    said = {401: "requires a login", 403: "refuses", 404: "does not have it", 429: "limits the rate of requests"}
-    return f"{host} {said.get(status, 'fails' if status >= 500 else 'returns no image')} (status {status})"
+def _describe_status(status: int, host: str) -> str:
+    meanings = {401: "requires a login", 403: "refuses", 404: "does not have it", 429: "limits the rate of requests"}
+    return f"{host} {meanings.get(status, 'fails' if status >= 500 else 'returns no image')} (status {status})"

@@ -18,11 +18,11 @@ _GZIP = b"\x1f\x8b"
 def as_layout(archive: Path, scratch: Path) -> Path:
     """Returns ``archive`` itself if it is an OCI image layout, else one in the directory ``scratch``. Raises ImageUnavailable."""
     try:
-        plain = archive if _is_plain(archive) else _unpacked(archive, scratch / "plain.tar")
+        plain = archive if _is_plain(archive) else _rewrite_plain(archive, scratch / "plain.tar")
         with tarfile.open(plain, "r:") as tar:
             if "index.json" in tar.getnames():
                 return plain
-            return _converted(archive, tar, scratch / "layout.tar")
+            return _convert(archive, tar, scratch / "layout.tar")
     except (OSError, EOFError, tarfile.TarError) as error:
         raise ImageUnavailable(f"{archive}: {error}", hint=HINT) from error
 
@@ -36,7 +36,7 @@ def _is_plain(archive: Path) -> bool:
         return False
 
 
-def _unpacked(archive: Path, into: Path) -> Path:
+def _rewrite_plain(archive: Path, into: Path) -> Path:
     with tarfile.open(archive, "r|*") as tar, tarfile.open(into, "w") as out:
         for member in tar:
             member.name, member.pax_headers = member.name.removeprefix("./"), {}
@@ -44,7 +44,7 @@ def _unpacked(archive: Path, into: Path) -> Path:
     return into
 
 
-def _converted(archive: Path, tar: tarfile.TarFile, into: Path) -> Path:
+def _convert(archive: Path, tar: tarfile.TarFile, into: Path) -> Path:
     try:
         images = json.load(_member(tar, "manifest.json"))
         if len(images) > 1:
@@ -59,18 +59,18 @@ def _converted(archive: Path, tar: tarfile.TarFile, into: Path) -> Path:
 def _write(tar: tarfile.TarFile, image: dict[str, Any], into: Path) -> None:
     config = json.load(_member(tar, image["Config"]))
     with into.open("wb") as file, LayoutWriter(file) as out:
-        described = out.add(CONFIG_TYPE, _member(tar, image["Config"]))
+        config_descriptor = out.add(CONFIG_TYPE, _member(tar, image["Config"]))
         layers = []
         for name in image["Layers"]:
             layer = _member(tar, name)
             packed = layer.read(len(_GZIP)) == _GZIP
             layers.append(out.add(f"{LAYER_TYPE}+gzip" if packed else LAYER_TYPE, layer))
         platform = {"architecture": config["architecture"], "os": config["os"]}
-        out.finish(described, layers, platform=platform, name=next(iter(image["RepoTags"] or ()), ""))
+        out.finish(config_descriptor, layers, platform=platform, name=next(iter(image["RepoTags"] or ()), ""))
 
 
 def _member(tar: tarfile.TarFile, name: str) -> IO[bytes]:
-    """Layers that are there twice are links to each other."""
+    """Opens a file of the archive, also through a link, which is how a repeated layer is stored. Raises KeyError."""
     file = tar.extractfile(name)
     if file is None:
         raise KeyError(name)
