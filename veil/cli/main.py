@@ -158,9 +158,9 @@ def run(arguments: Sequence[str]) -> int:
         click.echo(error.format_message())
         return 0
     except click.UsageError as error:
-        from veil.cli.usage_errors import explained
+        from veil.cli.usage_errors import to_veil_error
 
-        print_error(explained(error))
+        print_error(to_veil_error(error))
         return ConfigInvalid.exit_code
     except click.ClickException as error:
         print_error(ConfigInvalid(error.format_message()))

@@ -16,10 +16,10 @@ _OF_KUBECTL = {
     "config": "veil kubeconfig",
     "events": "veil get events",
 }
-"""What does the work of kubectl's commands that `veil` lacks. The nearest spelling would do something else."""
+"""Maps each command of kubectl that `veil` lacks to its replacement. The nearest spelling would do something else."""
 
 
-def explained(error: click.UsageError) -> ConfigInvalid:
+def to_veil_error(error: click.UsageError) -> ConfigInvalid:
     """Returns the error as `veil` prints it."""
     see = f"see `{error.ctx.command_path if error.ctx else 'veil'} --help`"
     if isinstance(error, NoSuchCommand) and error.ctx:
@@ -33,14 +33,14 @@ def _advice(error: click.UsageError, context: click.Context) -> str:
     if isinstance(error, click.NoSuchOption):
         if context.command.name == "exec":
             return f"put `--` before a command that has options: `veil exec NAME -- COMMAND {error.option_name}`"
-        if any(error.option_name in one.opts for one in context.find_root().command.params):
+        if any(error.option_name in param.opts for param in context.find_root().command.params):
             return f"this option goes before the command: `veil {error.option_name} … COMMAND`"
         if isinstance(context.command, click.Group):
             return f"a command's options follow it: `{context.command_path} COMMAND {error.option_name} …`"
     if isinstance(error, click.MissingParameter) and error.param and error.param.envvar:
         return f"give {error.param.opts[-1]} or set {error.param.envvar}"
     if error.message.startswith("Got unexpected extra argument"):
-        if any("--filename" in one.opts for one in context.command.params):
+        if any("--filename" in param.opts for param in context.command.params):
             return f"name files with -f: `{context.command_path} -f FILE`"
         if any(_is_kind(value) for value in context.params.values()):
             return "write the object as one word: KIND/NAME"
@@ -56,14 +56,14 @@ def no_such_command(context: click.Context, name: str) -> ConfigInvalid:
     path = context.command_path
     names = context.command.list_commands(context) if isinstance(context.command, click.Group) else []
     meant = [_OF_KUBECTL[name], f"kubectl {name}"] if context.parent is None and name in _OF_KUBECTL else []
-    meant += [found for found in _paths(context) if found.endswith(f" {name}")]
+    meant += [command for command in _command_paths(context) if command.endswith(f" {name}")]
     meant = meant or [f"{path} {near}" for near in get_close_matches(name, names, n=1)]
-    question = f"did you mean {' or '.join(f'`{one}`' for one in meant)}? " if meant else ""
+    question = f"did you mean {' or '.join(f'`{command}`' for command in meant)}? " if meant else ""
     see = f"`{path} --help` lists the commands" if names else f"see `{path} --help`"
     return ConfigInvalid(f"there is no command `{path} {name}`", hint=question + see)
 
 
-def _paths(context: click.Context) -> Iterator[str]:
+def _command_paths(context: click.Context) -> Iterator[str]:
     """Yields every command below that of ``context``, as it is typed."""
     group = context.command
     if isinstance(group, click.Group):
@@ -71,4 +71,4 @@ def _paths(context: click.Context) -> Iterator[str]:
             if command := group.get_command(context, name):
                 below = click.Context(command, info_name=name, parent=context)
                 yield below.command_path
-                yield from _paths(below)
+                yield from _command_paths(below)

@@ -31,8 +31,8 @@ FILE_SETTINGS = (
     *("VEIL_OIDC_CLIENT_SECRET_FILE", "VEIL_OIDC_AUTHORITIES"),
 )
 
-_OF_PROGRAMS = "chain/programs/"
-"""Another user writes here, at every block. Any state of it will do, and no link is followed."""
+_CHAIN_PROGRAMS = "chain/programs/"
+"""The chain's programs write here at every block, as another user. Any state of these files will do, and no link is followed."""
 
 
 def make_backup(directory: Path, now_s: float) -> tuple[NodeBackup, list[str]]:
@@ -67,10 +67,10 @@ def _read_at_one_moment(directory: Path) -> Entries:
 
 
 def _inodes(directory: Path) -> dict[str, int]:
-    """Returns all that is saved whole."""
+    """Returns the inode of each file and folder that is saved whole, by name; 0 where a replacement does not matter."""
     inodes = {}
     for name, fate in fates_in(directory):
-        if name in MIXED_FOLDERS or (fate is FileFate.SAVED and name.startswith(_OF_PROGRAMS)):
+        if name in MIXED_FOLDERS or (fate is FileFate.SAVED and name.startswith(_CHAIN_PROGRAMS)):
             inodes[name] = 0
         elif fate is FileFate.SAVED or (fate is FileFate.UNKNOWN and _is_small_and_plain(directory / name)):
             for path in _tree(directory / name):
@@ -99,7 +99,7 @@ def _is_small_and_plain(root: Path) -> bool:
 def _read(directory: Path, name: str) -> bytes | None:
     if (directory / name).is_dir():
         return None
-    flags = os.O_RDONLY | os.O_NONBLOCK | (os.O_NOFOLLOW if name.startswith(_OF_PROGRAMS) else 0)
+    flags = os.O_RDONLY | os.O_NONBLOCK | (os.O_NOFOLLOW if name.startswith(_CHAIN_PROGRAMS) else 0)
     with open(os.open(directory / name, flags), "rb") as file:
         return file.read()
 

@@ -1,4 +1,4 @@
-"""Deletes the files that the operator has named: only those that a node makes, and never through a mount or a link."""
+"""Deletes a node's keys or claims for a reset: only files that a node makes, and never through a mount or a link."""
 
 import os
 import re
@@ -24,29 +24,38 @@ def claim_folders(directory: Path) -> list[Path]:
     return [path for path in (directory / "claims").glob("*") if re.match(r"[0-9a-f]{64}\.", path.name)]
 
 
-def named_files(settings: NodeSettings, *, keys: bool, claims: bool) -> list[Path]:
-    """Returns what to delete, in an order after which a second run goes on. Raises Conflict, ManifestInvalid, OSError."""
+def paths_to_delete(settings: NodeSettings, *, keys: bool, claims: bool) -> list[Path]:
+    """Returns the paths to delete for the node's ``keys``, its ``claims``, or both.
+
+    The files that mark the directory as a node's come last, so that an interrupted reset can be run again. Raises Conflict,
+    ManifestInvalid, OSError.
+    """
     directory, paths = settings.directory, []
-    root = directory / "claims"
+    claims_root = directory / "claims"
     if claims:
-        if MadeClaims(root).lacks_disk():
-            raise Conflict(NO_DISK, hint=f"mount it at {root}, or leave out --delete-claims")
-        paths += [*claim_folders(directory), root / MOVING, directory / "share.img"]
-    keeps_claims = not claims and (claim_folders(directory) or MadeClaims(root).lacks_disk())
+        if MadeClaims(claims_root).lacks_disk():
+            raise Conflict(NO_DISK, hint=f"mount it at {claims_root}, or leave out --delete-claims")
+        paths += [*claim_folders(directory), claims_root / MOVING, directory / "share.img"]
+    keeps_claims = not claims and (claim_folders(directory) or MadeClaims(claims_root).lacks_disk())
     if not keeps_claims and (keys or (claims and not (directory / "peer.key").exists())):
-        paths += [directory / _RECORDS, root / DISK_MARK]
+        paths += [directory / _RECORDS, claims_root / DISK_MARK]
     if keys:
-        own = [path for path in directory.glob("*") if fate_of(path.name) not in (FileFate.DATA, FileFate.UNKNOWN)]
-        paths += sorted((path for path in own if path.name not in (_RECORDS, "lost+found")), key=lambda path: path.name in MARKS)
+        node_files = [path for path in directory.glob("*") if fate_of(path.name) not in (FileFate.DATA, FileFate.UNKNOWN)]
+        node_files = [path for path in node_files if path.name not in (_RECORDS, "lost+found")]
+        paths += sorted(node_files, key=lambda path: path.name in MARKS)
     paths = [path.parent.resolve() / path.name for path in paths if os.path.lexists(path)]
-    for data in _operators_data(settings) if paths else ():
-        if any(map(data.resolve().is_relative_to, paths)):
-            raise Conflict(f"{data} is the operator's data, and would be deleted with the node's", hint="move it elsewhere")
+    for folder in _operators_data(settings) if paths else ():
+        real_folder = folder.resolve()
+        if any(real_folder.is_relative_to(path) for path in paths):
+            raise Conflict(f"{folder} is the operator's data, and would be deleted with the node's", hint="move it elsewhere")
     return paths
 
 
 def delete(directory: Path, paths: Sequence[Path]) -> list[str]:
-    """Deletes ``paths``, and the directory if that empties it. Returns what is left. Raises Conflict, OSError."""
+    """Deletes ``paths``, and then the directory if it is empty.
+
+    It stops at the first path that remains, and returns a line about it. Raises Conflict, OSError.
+    """
     for path in paths:
         if points := mounts_below(path):
             raise Conflict(f"{points[0]} is mounted, so no file was deleted", hint="unmount it, and run the command again")

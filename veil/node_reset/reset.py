@@ -26,7 +26,7 @@ def check_reset(footprint: Footprint, *, keys: bool, claims: bool) -> None:
     if footprint.has_run and footprint.settings.runtime == "containerd" and os.geteuid() != 0:
         raise Forbidden("only root can remove containers, mounts and firewall rules", hint="run the command as root")
     if footprint.is_node:
-        files.named_files(footprint.settings, keys=keys, claims=claims)
+        files.paths_to_delete(footprint.settings, keys=keys, claims=claims)
 
 
 def reset_node(footprint: Footprint, step: Step, *, keys: bool, claims: bool) -> None:
@@ -46,7 +46,7 @@ def reset_node(footprint: Footprint, step: Step, *, keys: bool, claims: bool) ->
         _refuse(left + left_processes(directory))
     if footprint.is_node and (keys or claims):
         with step("files deleted"):
-            _refuse(files.delete(directory, files.named_files(footprint.settings, keys=keys, claims=claims)))
+            _refuse(files.delete(directory, files.paths_to_delete(footprint.settings, keys=keys, claims=claims)))
 
 
 def _refuse(left: Sequence[str]) -> None:

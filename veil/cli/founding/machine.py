@@ -321,7 +321,7 @@ class NewMachine:
         if kubeconfig.config_path().resolve() != own:
             self.steps.note(f"`veil` asks another cluster by default. For this one: export VEIL_KUBECONFIG={own}")
         self.steps.note(f"for `veil node`, `veil organisation` and the like: export VEIL_DIR={self.directory}")
-        for sentence in (f"for kubectl and Helm: export KUBECONFIG={own}", *init.about_strangers(self.directory)):
+        for sentence in (f"for kubectl and Helm: export KUBECONFIG={own}", *init.advice_on_guests(self.directory)):
             self.steps.note(sentence)
 
 

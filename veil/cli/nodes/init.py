@@ -1,4 +1,4 @@
-"""Implements `veil node init`: a node's directory with everything that can be made without a chain, and what is left to do."""
+"""Implements `veil node init`, which makes all of a node's files that need no chain, and prints the next steps."""
 
 import json
 import os
@@ -20,18 +20,18 @@ if TYPE_CHECKING:
     from veil.lending.terms import Terms
 
 PORT = 4001
-"""Other machines have to reach a node; the default of VEIL_LIBP2P_LISTEN is for clusters on one machine."""
+"""A new node listens for other machines on this port. The default of VEIL_LIBP2P_LISTEN suits only a cluster on one machine."""
 
 SERVICES_PORT = 4002
 """Instances on other machines connect to this port, so it also listens on all addresses."""
 
-_SET_BY = {
+_SETTING_OF_OPTION = {
     "registry": "VEIL_CONTRACT_ADDRESS",
     "name": "VEIL_NODE_NAME",
     "address": "VEIL_LIBP2P_ANNOUNCE",
     "keystore": "VEIL_OPERATOR_KEYSTORE",
 }
-"""The setting that shows whether an option is in force."""
+"""Maps each option to the setting that shows whether an existing settings file agrees with it."""
 
 HEAD = """\
 # Settings of this node. A setting that is commented out shows its default.
@@ -78,13 +78,13 @@ def init(
         **address_settings(address),
     }
     _check_name(name)
-    _refuse_ignored(directory, values, registry)
+    _refuse_ineffective_options(directory, values, registry)
     is_new = not any(os.path.exists(directory / name) for name in (ENV_FILE, "journal.db", TERMS_FILE))
     if not is_new:
         warn_of_kept_terms(lend, directory)
     terms = ask_terms(lend, directory, values) if is_new else None
-    fields, found = _make(directory, values, terms)
-    for path in found:
+    fields, existing = _make_files(directory, values, terms)
+    for path in existing:
         click.echo(f"{path} already exists and was kept", err=True)
     if output == "json":
         click.echo(json.dumps(fields, indent=2))
@@ -92,8 +92,8 @@ def init(
     print_fields(fields)
     steps = [
         f"send ether to {fields['account']}: it pays for the node's transactions",
-        *(f"in {fields['settings']}, {line}" for line in _wrong(directory)),
-        *about_strangers(directory),
+        *(f"in {fields['settings']}, {line}" for line in _settings_problems(directory)),
+        *advice_on_guests(directory),
         f"veil node register --dir {directory}",
         f"have an administrator approve it: veil node approve {fields['peer']}",
         "veil doctor" if _is_in_a_pod() else f"veil node run --dir {directory}",
@@ -119,12 +119,12 @@ def first_settings(address: str | None) -> dict[str, str]:
 
 
 def _propose_reserve(directory: Path) -> None:
-    """Proposes it now, because a tenant can see a reserve that begins after the node's first start."""
+    """Suggests a secret reserve before the node's first start, because a tenant can see one that begins later."""
     from veil.settings.loading import ENV_FILE, env_lines
     from veil.settings.node import RESERVE_PROPOSED_PERCENT
 
-    given = env_lines(directory / ENV_FILE).values | os.environ
-    if given.get("VEIL_RUNTIME") != "kubernetes" and not given.get("VEIL_SECRET_RESERVE_PERCENT"):
+    settings = env_lines(directory / ENV_FILE).values | os.environ
+    if settings.get("VEIL_RUNTIME") != "kubernetes" and not settings.get("VEIL_SECRET_RESERVE_PERCENT"):
         click.echo(
             f"optional, best before the first start: VEIL_SECRET_RESERVE_PERCENT={RESERVE_PROPOSED_PERCENT} hides the node's "
             "exact free room from tenants, for about 4 % less work (docs/concepts/privacy.md)",
@@ -132,12 +132,12 @@ def _propose_reserve(directory: Path) -> None:
         )
 
 
-def about_strangers(directory: Path) -> list[str]:
-    """Returns the operator's choice, if this kernel will keep other organisations' workloads from the node."""
+def advice_on_guests(directory: Path) -> list[str]:
+    """Returns a sentence with the operator's options if this kernel keeps other organisations' workloads off the node."""
     from veil.cli.diagnosis.kernels import kernel_advice
     from veil.settings.loading import load_settings
 
-    if not (advice := kernel_advice()) or _wrong(directory):
+    if not (advice := kernel_advice()) or _settings_problems(directory):
         return []
     settings = load_settings(directory)
     if (settings.runtime, settings.strangers_as_root) != ("containerd", "no"):
@@ -170,8 +170,8 @@ def _settings_in(registry: Path | None) -> dict[str, str]:
     values = file.values
     unknown = sorted(values.keys() - settings_by_variable().keys())
     if unknown or not values.get("VEIL_CONTRACT_ADDRESS"):
-        said = f"no such setting: {', '.join(unknown)}" if unknown else "no VEIL_CONTRACT_ADDRESS"
-        raise ConfigInvalid(f"{registry}: {said}", hint="it needs the VEIL_… lines that `veil registry deploy` printed")
+        problem = f"no such setting: {', '.join(unknown)}" if unknown else "no VEIL_CONTRACT_ADDRESS"
+        raise ConfigInvalid(f"{registry}: {problem}", hint="it needs the VEIL_… lines that `veil registry deploy` printed")
     return values
 
 
@@ -185,16 +185,16 @@ def _check_name(name: str | None) -> None:
         raise ConfigInvalid(f"--name: {name!r} cannot be a node's name", hint=hint)
 
 
-def _refuse_ignored(directory: Path, values: dict[str, str], registry: Path | None) -> None:
+def _refuse_ineffective_options(directory: Path, values: dict[str, str], registry: Path | None) -> None:
     """Raises ConfigInvalid for an option that differs from the settings file, which is never changed."""
     from veil.errors import ConfigInvalid
     from veil.settings.loading import ENV_FILE, read_env_file
 
     if not os.path.exists(settings := directory / ENV_FILE):
         return
-    there, options = read_env_file(settings), click.get_current_context().params
-    for option, variable in _SET_BY.items():
-        if options[option] and there.get(variable) != values[variable]:
+    stored, options = read_env_file(settings), click.get_current_context().params
+    for option, variable in _SETTING_OF_OPTION.items():
+        if options[option] and stored.get(variable) != values[variable]:
             lines = f"the lines of {registry}" if option == "registry" else f"{variable}={values[variable]}"
             raise ConfigInvalid(
                 f"--{option} would have no effect: {settings} exists, and differs in {variable}",
@@ -203,7 +203,7 @@ def _refuse_ignored(directory: Path, values: dict[str, str], registry: Path | No
 
 
 def address_settings(address: str | None) -> dict[str, str]:
-    """Returns where the node listens, and what others are told if that is ``address``. Raises ConfigInvalid."""
+    """Returns the settings for where the node listens and, with an ``address``, what it announces. Raises ConfigInvalid."""
     from veil.errors import ConfigInvalid
     from veil.mesh.addresses import parse_place
     from veil.mesh.loopback import listen_host
@@ -230,10 +230,10 @@ def address_settings(address: str | None) -> dict[str, str]:
     return {"VEIL_LIBP2P_LISTEN": listen, "VEIL_LIBP2P_ANNOUNCE": str(place)}
 
 
-def _make(directory: Path, values: dict[str, str], terms: "Terms | None") -> tuple[dict[str, Any], list[Path]]:
-    """Makes the node's files, and returns what the node is and which files were there.
+def _make_files(directory: Path, values: dict[str, str], terms: "Terms | None") -> tuple[dict[str, Any], list[Path]]:
+    """Makes the node's missing files. Returns the fields to print, and the files that existed already.
 
-    An account that cannot be opened leaves nothing behind.
+    If the operator's account cannot be opened, nothing is written.
     """
     from veil.chain.transactions.signer import LocalSigner
     from veil.errors import ConfigInvalid
@@ -242,10 +242,10 @@ def _make(directory: Path, values: dict[str, str], terms: "Terms | None") -> tup
 
     peer_key, operator_key, settings = (directory / name for name in ("peer.key", "operator.key", ENV_FILE))
     try:
-        found = [path for path in (peer_key, operator_key, settings) if path.exists()]
-        if not found and directory.is_dir() and any(directory.iterdir()):
+        existing = [path for path in (peer_key, operator_key, settings) if path.exists()]
+        if not existing and directory.is_dir() and any(directory.iterdir()):
             raise ConfigInvalid(f"{directory} is not empty, and is not a node's directory", hint="name a new directory")
-        if settings in found:
+        if settings in existing:
             values = read_env_file(settings)
         keystore, passphrase_file = (
             os.environ.get(variable) or values.get(variable)
@@ -254,13 +254,13 @@ def _make(directory: Path, values: dict[str, str], terms: "Terms | None") -> tup
         signer = signer_of(keystore, Path(passphrase_file) if passphrase_file else None) if keystore else None
         directory.mkdir(parents=True, exist_ok=True, mode=0o700)
         directory.chmod(0o700)
-        if peer_key not in found:
+        if peer_key not in existing:
             Identity.generate().save(peer_key)
-        if signer is None and operator_key not in found:
+        if signer is None and operator_key not in existing:
             LocalSigner.generate().save(operator_key)
         if terms is not None:
             store_terms(directory, terms)
-        if settings not in found:
+        if settings not in existing:
             with replacing(settings) as file:
                 file.write(settings_text(values).encode())
     except OSError as error:
@@ -271,26 +271,29 @@ def _make(directory: Path, values: dict[str, str], terms: "Terms | None") -> tup
         "account": (signer or signer_of(None, None, default=operator_key)).address,
         "settings": str(settings),
     }
-    return fields, found
+    return fields, existing
 
 
 def settings_text(values: dict[str, str]) -> str:
-    """Returns every setting with what it means; those in ``values`` are set, also where that is still empty and needed."""
+    """Returns the text of a settings file, which lists every setting with its description.
+
+    A setting is commented out unless it has a value in ``values`` or is required.
+    """
     from veil.settings.groups import default_text
     from veil.settings.node import settings_by_variable
 
     lines = [HEAD]
-    for variable, (_, item) in settings_by_variable().items():
+    for variable, (_, setting) in settings_by_variable().items():
         if variable == "VEIL_DIR":
             continue
-        is_needed = item.default is MISSING
+        is_needed = setting.default is MISSING
         value = values.get(variable, "")
-        set_or_not = f"{variable}={value}" if value or is_needed else f"# {variable}={default_text(item)}"
-        lines.append(f"# {item.metadata['doc']}{' (needed)' * is_needed}\n{set_or_not}\n")
+        assignment = f"{variable}={value}" if value or is_needed else f"# {variable}={default_text(setting)}"
+        lines.append(f"# {setting.metadata['doc']}{' (needed)' * is_needed}\n{assignment}\n")
     return "\n".join(lines)
 
 
-def _wrong(directory: Path) -> list[str]:
+def _settings_problems(directory: Path) -> list[str]:
     """Returns what keeps the node from starting with these settings."""
     from veil.errors import ConfigInvalid
     from veil.settings.loading import load_settings
@@ -303,5 +306,5 @@ def _wrong(directory: Path) -> list[str]:
 
 
 def _machine_name() -> str:
-    """Returns this machine's name as a name in the cluster has to be: small letters, digits and dashes."""
+    """Returns the host name in the form of a node's name: small letters, digits and dashes."""
     return re.sub(r"[^a-z0-9]+", "-", socket.gethostname().partition(".")[0].lower()).strip("-")[:63] or "node"

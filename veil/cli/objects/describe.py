@@ -1,4 +1,4 @@
-"""Implements `veil describe`: one object for people: what is wanted, what is, why, and where."""
+"""Implements `veil describe`, which prints objects for people: their spec, status, conditions, instances and events."""
 
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
@@ -16,8 +16,8 @@ if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
     from veil.client.kinds import Resource
 
-_NOTES = ("kopf.", "kubectl.kubernetes.io/")
-"""Holds annotations that only machines read."""
+_HIDDEN_PREFIXES = ("kopf.", "kubectl.kubernetes.io/")
+"""Annotations with these prefixes are for programs, and are not printed."""
 
 
 @click.command(
@@ -39,22 +39,22 @@ def describe(connection: NodeConnection, words: tuple[str, ...], namespace: str)
     with connection.client() as client:
         if is_bare_name(words) and client.find(INSTANCES, words[0], where):
             words = (INSTANCES.plural, *words)
-        found = []
+        fetched = []
         for resource, name in names_of(words):
             names = [name] if name else [item["metadata"]["name"] for item in client.list(resource, where)["items"]]
-            found += [(resource, client.get(resource, one, where)) for one in names]
-        for index, (resource, obj) in enumerate(found):
-            click.echo("\n" * bool(index) + "\n".join(_described(client, resource, obj)))
+            fetched += [(resource, client.get(resource, object_name, where)) for object_name in names]
+        for index, (resource, obj) in enumerate(fetched):
+            click.echo("\n" * bool(index) + "\n".join(_description_lines(client, resource, obj)))
 
 
-def _described(client: "BlockingClient", resource: "Resource", obj: dict[str, Any]) -> Iterator[str]:
+def _description_lines(client: "BlockingClient", resource: "Resource", obj: dict[str, Any]) -> Iterator[str]:
     metadata, status = metadata_of(obj), obj.get("status") or {}
     yield from _head(obj)
     if obj.get("spec"):
         yield from _section("Spec", obj["spec"])
-    shown = {key: value for key, value in status.items() if key not in ("conditions", "kopf")}
-    if shown:
-        yield from _section("Status", shown)
+    other_status = {key: value for key, value in status.items() if key not in ("conditions", "kopf")}
+    if other_status:
+        yield from _section("Status", other_status)
     if conditions := status.get("conditions"):
         yield ""
         yield "Conditions:"
@@ -66,13 +66,15 @@ def _described(client: "BlockingClient", resource: "Resource", obj: dict[str, An
     elif resource.kind in ("Instance", "Pod", "GitSource"):
         yield from _events(client, metadata["namespace"], fields=f"involvedObject.name={metadata['name']}")
     elif resource.kind == "HorizontalPodAutoscaler":  # it usually has the name of its workload
-        about = f"involvedObject.kind={resource.kind},involvedObject.name={metadata['name']}"
-        yield from _events(client, metadata["namespace"], fields=about)
+        selector = f"involvedObject.kind={resource.kind},involvedObject.name={metadata['name']}"
+        yield from _events(client, metadata["namespace"], fields=selector)
 
 
 def _head(obj: dict[str, Any]) -> Iterator[str]:
     metadata = metadata_of(obj)
-    annotations = {key: value for key, value in (metadata.get("annotations") or {}).items() if not key.startswith(_NOTES)}
+    annotations = {
+        key: value for key, value in (metadata.get("annotations") or {}).items() if not key.startswith(_HIDDEN_PREFIXES)
+    }
     facts = {
         "Name": metadata["name"],
         "Namespace": metadata.get("namespace", ""),

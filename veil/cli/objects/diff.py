@@ -11,7 +11,7 @@ from veil.cli.objects.batches import Deed, several
 from veil.cli.objects.manifests import at_its_line, given_objects, in_namespace, manifest_options, to_apply, with_effect
 from veil.cli.older_nodes import as_known_to
 from veil.cli.output import dump, print_error
-from veil.cli.usage_errors import explained
+from veil.cli.usage_errors import to_veil_error
 from veil.errors import VeilError
 from veil.types import metadata_of
 
@@ -50,7 +50,7 @@ def _failing() -> Iterator[None]:
     try:
         yield
     except click.UsageError as error:
-        print_error(explained(error))
+        print_error(to_veil_error(error))
         raise click.exceptions.Exit(FAILED) from error
     except VeilError as error:
         print_error(error)
