@@ -11,7 +11,7 @@ import msgspec
 
 from veil.access.authorizer import RolesInEffect
 from veil.access.built_in import BUILT_IN
-from veil.access.role_scopes import merged, written
+from veil.access.role_scopes import merge_records, write_record
 from veil.access.roles import BINDING_KINDS, ROLE_KINDS, RoleKey, binding_in, rules_in
 from veil.client.kinds import RBAC_GROUP
 from veil.durable import replace_file
@@ -70,7 +70,7 @@ class RoleBook:
         if (scope := self._present(key.namespace)) is None:
             raise NotFound.of_object("namespaces", key.namespace)
         content = b"" if obj is None else msgspec.json.encode(marked(obj, in_effect=True), order="sorted")
-        changed = written(scope, key, content, self._clock.now_s())
+        changed = write_record(scope, key, content, self._clock.now_s())
         objects = _objects_in(changed)
         self._save(changed)
         self._hold(changed, objects)
@@ -86,7 +86,7 @@ class RoleBook:
         ours = self._present(theirs.namespace)
         if ours is None or ours.life != theirs.life:
             return False
-        if (both := merged(ours, theirs.records)) != ours:
+        if (both := merge_records(ours, theirs.records)) != ours:
             self._hold(both, _objects_in(both))
             self.show()
             try:

@@ -22,21 +22,27 @@ DELETIONS_KEPT = 4096
 """How many deleted names a scope remembers. A node that has missed more can bring the oldest back."""
 
 
-def merged(scope: RoleScope, heard: Iterable[RoleRecord]) -> RoleScope:
-    """Returns ``scope`` with the winning record of each name."""
-    ranked = sorted((*scope.records, *heard), key=lambda one: (one.created, not one.content, one.changed, one.content))
-    winners = {(one.kind, one.name): one for one in ranked}
-    deleted = sorted((one.changed, name) for name, one in winners.items() if not one.content)
+def merge_records(scope: RoleScope, records: Iterable[RoleRecord]) -> RoleScope:
+    """Returns ``scope`` with the winning record of each name, among its own and ``records``."""
+    ranked = sorted((*scope.records, *records), key=_precedence)
+    winners = {(record.kind, record.name): record for record in ranked}
+    deleted = sorted((record.changed, name) for name, record in winners.items() if not record.content)
     for _, name in deleted[:-DELETIONS_KEPT]:
         del winners[name]
     return replace(scope, records=tuple(winners[name] for name in sorted(winners)))
 
 
-def written(scope: RoleScope, key: RoleKey, content: bytes, now_s: float) -> RoleScope:
+def _precedence(record: RoleRecord) -> tuple[int, bool, int, bytes]:
+    """Returns a key by which the winning record sorts last. The content breaks a tie, so that all nodes choose the same."""
+    is_deletion = not record.content
+    return record.created, is_deletion, record.changed, record.content
+
+
+def write_record(scope: RoleScope, key: RoleKey, content: bytes, now_s: float) -> RoleScope:
     """Returns ``scope`` after a write, or after a deletion if ``content`` is empty. Raises LimitExceeded."""
-    before = next((one for one in scope.records if (one.kind, one.name) == (key.kind, key.name)), None)
+    before = next((record for record in scope.records if (record.kind, record.name) == (key.kind, key.name)), None)
     growth = len(content) - (len(before.content) if before else 0)
-    if growth > 0 and growth + sum(len(one.content) for one in scope.records) > ROLES_MAX_BYTES:
+    if growth > 0 and growth + sum(len(record.content) for record in scope.records) > ROLES_MAX_BYTES:
         raise LimitExceeded(
             f"the roles and bindings of {key.namespace or 'the cluster'} would exceed ROLES_MAX_BYTES={ROLES_MAX_BYTES}",
             hint="delete unused ones, and bind groups instead of single users",
@@ -45,4 +51,4 @@ def written(scope: RoleScope, key: RoleKey, content: bytes, now_s: float) -> Rol
         return scope
     changed = max(int(now_s * 1000), before.changed + 1 if before else 0)
     created = before.created if before and before.content else changed
-    return merged(scope, [RoleRecord(kind=key.kind, name=key.name, created=created, changed=changed, content=content)])
+    return merge_records(scope, [RoleRecord(kind=key.kind, name=key.name, created=created, changed=changed, content=content)])

@@ -1,7 +1,7 @@
 """Restarts an Instance at a user's request: by `veil restart`, or because a pod was deleted.
 
-Who deletes a pod expects another one in its place. Here the replica keeps its name and its node, so that the view of it becomes
-another pod (:mod:`veil.rollout.pod_identity`) once nothing of the old one runs. Until then it is shown as being deleted.
+A user who deletes a pod expects a new one in its place. In Veil the replica keeps its name and its node. The API shows its pod as
+being deleted until nothing of it runs, and then gives it a new identity (:mod:`veil.rollout.pod_identity`).
 """
 
 import logging
@@ -32,14 +32,14 @@ class PodRestarts:
         self._tasks = TaskSet()
 
     async def replace(self, instance: Obj, *, grace_s: int | None, user: str = "") -> None:
-        """Restarts the Instance of a pod that a client deletes. `kubectl drain` does that, too, and waits for pods to be gone
-        from the node. A Job's finished pod only disappears, and that of a task counts as a failed try.
+        """Restarts the Instance of a pod that a client deletes.
 
-        Raises Conflict where they are to leave it, and as :meth:`begin`.
+        A Job's finished pod only disappears, and that of a task counts as a failed try. Raises Conflict on a cordoned node,
+        because `kubectl drain` deletes pods too, and would wait for them to leave the node. Also raises as :meth:`begin` does.
         """
         workload = self._store.find("Workload", instance["metadata"]["namespace"], instance["spec"]["workload"])
         if is_task(instance) or (has_ended(instance) and workload is not None and is_to_end(workload["spec"])):
-            self._annotate(instance, lambda known: {DELETED: rfc3339(self._clock.now_s())})
+            self._annotate(instance, lambda _: {DELETED: rfc3339(self._clock.now_s())})
             return
         node = (instance.get("status") or {}).get("node", "")
         if (self._store.find("Node", "", node) or {"spec": {}})["spec"].get("unschedulable"):
@@ -47,9 +47,10 @@ class PodRestarts:
         await self.begin(instance, grace_s=grace_s, user=user)
 
     async def begin(self, instance: Obj, *, grace_s: int | None = None, user: str = "") -> None:
-        """Returns once the node that runs it has agreed.
+        """Begins a restart, and returns once the Instance's node has accepted it.
 
-        Raises Conflict for one that has ended for good (its work would be done twice), and what :class:`ExecSource` does.
+        Raises Conflict for an Instance whose work would be done twice: one that has ended for good, a task, or a Pod with
+        ``once``. Also raises what :class:`ExecSource` does.
         """
         if has_ended(instance):
             name = instance["metadata"]["name"]
@@ -60,7 +61,7 @@ class PodRestarts:
             raise Conflict("a Pod with once does not start afresh", hint="delete it, and create it again")
         session = await self._execs.restart(instance, grace_s=grace_s, user=user)
         now = rfc3339(self._clock.now_s())
-        self._annotate(instance, lambda known: {ENDING_SINCE: now})
+        self._annotate(instance, lambda _: {ENDING_SINCE: now})
         self._tasks.start(self._follow(instance, session))
 
     async def close(self) -> None:
@@ -68,21 +69,22 @@ class PodRestarts:
         await self._tasks.close()
 
     async def _follow(self, instance: Obj, session: ExecSession) -> None:
+        """Waits until the old pod has ended, which ends ``session``, and then gives the Instance its new pod identity."""
         try:
             while await session.read() is not None:
                 pass
         except VeilError as error:
             log.warning("cannot find out whether %s has ended: %s", instance["metadata"]["name"], error.message)
-            self._annotate(instance, lambda known: {ENDING_SINCE: None})
+            self._annotate(instance, lambda annotations: {ENDING_SINCE: None})
             return
         now = datetime.fromtimestamp(self._clock.now_s(), UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
-        self._annotate(instance, lambda known: ended(known, now))
+        self._annotate(instance, lambda annotations: ended(annotations, now))
 
     def _annotate(self, instance: Obj, change: Callable[[Obj], dict[str, str | None]]) -> None:
-        """As it is by now, if it is still there."""
+        """Applies ``change`` to the annotations of the stored Instance, unless it was deleted or replaced meanwhile."""
         metadata = metadata_of(instance)
         live = self._store.find("Instance", metadata["namespace"], metadata["name"])
         if live is None or live["metadata"]["uid"] != metadata["uid"]:
             return
-        known = live["metadata"].get("annotations") or {}
-        self._store.put({**live, "metadata": {**live["metadata"], "annotations": changed(known, change(known))}})
+        annotations = live["metadata"].get("annotations") or {}
+        self._store.put({**live, "metadata": {**live["metadata"], "annotations": changed(annotations, change(annotations))}})

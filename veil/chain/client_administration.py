@@ -35,7 +35,7 @@ class AdministrationClient:
         return await self._read_newer("organisationOf", NOBODY) is not None
 
     async def _read_newer(self, function: str, *args: Any) -> Any:
-        """Returns the value of a view that refuses nothing, or None if the registry's code is too old to have it."""
+        """Calls a view that never reverts, and returns its value; None if the registry's code is too old to have the view."""
         try:
             return await self._contract.read(function, *args)
         except Refused:
@@ -63,7 +63,7 @@ class AdministrationClient:
 
     async def offered_owner(self, namespace: NamespaceId) -> Address | None:
         """Returns the account that may accept the namespace, or a role's address; None without an offer."""
-        return _named(await self._read_newer("offeredOwner", namespace))
+        return _address_or_none(await self._read_newer("offeredOwner", namespace))
 
     async def namespace_owner(self, namespace: NamespaceId) -> NamespaceOwner:
         address, role = await self._contract.read("ownerOf", namespace)
@@ -110,9 +110,9 @@ class AdministrationClient:
         if await self._knows_payees():
             await self._send("approveNodeOf", peer, operator)
             return
-        found = Address((await self._contract.read("getNode", peer))[0])
-        if found != operator:
-            raise Conflict(f"the node is operated by {found} now", hint="verify its proof and approve that")
+        present_operator = Address((await self._contract.read("getNode", peer))[0])
+        if present_operator != operator:
+            raise Conflict(f"the node is operated by {present_operator} now", hint="verify its proof and approve that")
         await self._send("approveNode", peer)
 
     async def set_operator(self, peer: PeerId, operator: Address, proof: bytes) -> None:
@@ -126,7 +126,7 @@ class AdministrationClient:
 
     async def offered_operator(self, peer: PeerId) -> Address | None:
         """Returns the account that may accept the node, or None without an offer."""
-        return _named(await self._read_newer("offeredOperator", peer))
+        return _address_or_none(await self._read_newer("offeredOperator", peer))
 
     async def awaits_operator(self, peer: PeerId) -> bool:
         """True if an administrator registered the node, and cannot approve it until its operator confirms."""
@@ -140,7 +140,7 @@ class AdministrationClient:
 
     async def organisation_of(self, account: Address) -> Address:
         """Returns the approved account from which ``account`` took over its first node, else ``account`` itself."""
-        return _named(await self._read_newer("organisationOf", account)) or account
+        return _address_or_none(await self._read_newer("organisationOf", account)) or account
 
     async def take_turn(self, shard: Shard) -> int:
         receipt = await self._send("takeTurn", shard)
@@ -159,7 +159,7 @@ class AdministrationClient:
 
         A registry of a release before payees pays operators.
         """
-        return _named(await self._read_newer("payeeOf", peer))
+        return _address_or_none(await self._read_newer("payeeOf", peer))
 
     async def _knows_payees(self) -> bool:
         """True if the registry knows payees. Other operators, and approvals of a node's operator, came in the same release."""
@@ -262,7 +262,7 @@ class AdministrationClient:
 
     async def publish_epoch(self, epoch: Epoch, digest: Digest, parts: EpochDigests) -> None:
         """Publishes an epoch as prepared, or as active if no other is."""
-        await self._send("publishEpoch", epoch, digest, _words(parts))
+        await self._send("publishEpoch", epoch, digest, _digests_to_abi(parts))
 
     async def activate_epoch(self, epoch: Epoch) -> None:
         await self._send("activateEpoch", epoch)
@@ -271,9 +271,9 @@ class AdministrationClient:
         await self._send("retireEpoch", epoch)
 
     async def get_epoch(self, epoch: Epoch) -> EpochRecord:
-        digest, status, words = await self._contract.read("getEpoch", epoch)
-        found = EPOCH_STATUSES[status]
-        return EpochRecord(found, Digest(bytes(digest)), None if found is EpochStatus.NONE else _parts(words))
+        digest, status_index, values = await self._contract.read("getEpoch", epoch)
+        status = EPOCH_STATUSES[status_index]
+        return EpochRecord(status, Digest(bytes(digest)), None if status is EpochStatus.NONE else _digests_from_abi(values))
 
     async def active_epoch(self) -> Epoch:
         """Returns the active epoch, or 0 if there is none."""
@@ -320,7 +320,7 @@ class AdministrationClient:
         await self._send("pause" if paused else "unpause")
 
 
-def _named(account: str | None) -> Address | None:
+def _address_or_none(account: str | None) -> Address | None:
     return None if account in (None, NOBODY) else Address(str(account))
 
 
@@ -331,12 +331,12 @@ def too_old(what: str) -> Conflict:
     )
 
 
-def _words(parts: EpochDigests) -> tuple[Any, ...]:
+def _digests_to_abi(parts: EpochDigests) -> tuple[Any, ...]:
     return (parts.public_key, parts.evaluation_keys, parts.circuits, parts.committee, parts.size, parts.threshold)
 
 
-def _parts(words: Any) -> EpochDigests:
-    key, evaluation, circuits, committee, size, threshold = words
+def _digests_from_abi(values: Any) -> EpochDigests:
+    key, evaluation, circuits, committee, size, threshold = values
     return EpochDigests(
         public_key=Digest(bytes(key)),
         evaluation_keys=Digest(bytes(evaluation)),

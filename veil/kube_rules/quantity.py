@@ -68,9 +68,9 @@ def amount(quantity: str | float) -> Fraction:
     return Fraction(text.removesuffix(suffix)) * _scale(text, None, suffix)
 
 
-def _whole(amount: Fraction, value: str | float, otherwise: str) -> int:
+def _whole(amount: Fraction, value: str | float, complaint: str) -> int:
     if amount.denominator != 1:
-        raise InvalidInput(f'"{value}" {otherwise}')
+        raise InvalidInput(f'"{value}" {complaint}')
     if amount > QUANTITY_MAX:
         raise InvalidInput(f'"{value}" is too large')
     return amount.numerator
@@ -80,11 +80,11 @@ def _parse(value: str | float) -> Fraction:
     text = repr(value) if isinstance(value, float) else str(value)
     if len(text) > QUANTITY_MAX_CHARS:
         raise InvalidInput(f"a quantity of {len(text)} characters, QUANTITY_MAX_CHARS is {QUANTITY_MAX_CHARS}")
-    found = _NUMBER.match(text)
-    if not found:
+    match = _NUMBER.match(text)
+    if not match:
         # As JSON: it may hold anything, a line break as well.
         raise InvalidInput(f"{json.dumps(text, ensure_ascii=False)} is not a quantity such as 250m, 2, 64Mi or 1.5Gi")
-    sign, digits, exponent, suffix = found.groups()
+    sign, digits, exponent, suffix = match.groups()
     if sign == "-":
         raise InvalidInput(f'"{text}" is negative')
     return Fraction(digits) * _scale(text, exponent, suffix)

@@ -21,7 +21,7 @@ _RTF_GATEWAY, _RTF_CACHE = 0x2, 0x1000000
 
 
 class Route(NamedTuple):
-    """One IPv4 route. ``direct``: what it leads to is on the interface's own network, behind no router."""
+    """Describes one IPv4 route. It is ``direct`` if its destination is on the interface's own network, behind no router."""
 
     interface: str
     to: IPv4Network
@@ -29,7 +29,7 @@ class Route(NamedTuple):
 
 
 def routes(table: str) -> Iterator[Route]:
-    """Yields the routes in ``table``, ROUTES' text; the kernel writes addresses as numbers in the machine's own order of bytes.
+    """Yields the routes in ``table``, the text of ROUTES. The kernel writes addresses there as numbers in native byte order.
 
     The default route is left out, also in the two halves that some VPNs make of it.
     """
@@ -41,7 +41,10 @@ def routes(table: str) -> Iterator[Route]:
 
 
 def direct_ipv6_routes(table: str) -> Iterator[IPv6Network]:
-    """Yields the networks behind no router in ``table``, IPV6_ROUTES' text. A cached route is only a note on one destination."""
+    """Yields the networks behind no router in ``table``, the text of IPV6_ROUTES.
+
+    Cached routes are left out, because each is only a note on one destination.
+    """
     for line in table.splitlines():
         destination, bits, _, _, _, _, _, _, flags, *_ = line.split()
         if not int(flags, 16) & (_RTF_GATEWAY | _RTF_CACHE):
@@ -49,17 +52,23 @@ def direct_ipv6_routes(table: str) -> Iterator[IPv6Network]:
 
 
 def own_address(table: str) -> str:
-    """Returns the address that this machine has on its way out, by ``table``; its loopback's where there is none."""
-    lines = [line.split() for line in table.splitlines()[1:]]
-    ways = sorted((int(line[6]), line[0]) for line in lines if int(line[1], 16) == int(line[7], 16) == 0)
-    return address_of(ways[0][1]) if ways else LOOPBACK
+    """Returns the address of the interface with the best default route in ``table``; LOOPBACK if there is no such route."""
+    default_routes = []
+    for line in table.splitlines()[1:]:
+        interface, destination, _, _, _, _, metric, mask, *_ = line.split()
+        if int(destination, 16) == int(mask, 16) == 0:
+            default_routes.append((int(metric), interface))
+    if not default_routes:
+        return LOOPBACK
+    _, interface = min(default_routes)
+    return address_of(interface)
 
 
 def address_of(interface: str) -> str:
     """Returns the first IPv4 address of an interface; the loopback's for one without."""
-    asked = struct.pack("16s24x", interface.encode())
+    request = struct.pack("16s24x", interface.encode())
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as any_socket:
         try:
-            return socket.inet_ntoa(fcntl.ioctl(any_socket, _SIOCGIFADDR, asked)[20:24])
+            return socket.inet_ntoa(fcntl.ioctl(any_socket, _SIOCGIFADDR, request)[20:24])
         except OSError:
             return LOOPBACK

@@ -1,4 +1,12 @@
-"""Begins, resumes and ends one attempt at a joint ceremony. The other dealers can read why it ended before the seeds go."""
+"""Begins, resumes and ends one dealer's attempt at a joint key ceremony (docs/internals/joint-ceremony.md).
+
+A dealer draws secret *seeds*, and exchanges *hellos* with the other dealers. Once all have the same hellos, the dealer is *bound*
+to the attempt and accepts no other terms. The dealers then make keys in several runs. A random *pick* keeps one run, and the
+dealers open and check the others.
+
+An attempt ends with an epoch, with evidence against a cheat, or because a dealer leaves. A bound dealer posts how it ended before
+it deletes its seeds, so that the other dealers can read the reason.
+"""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -40,7 +48,7 @@ from veil.wire.signed import Signed, sign
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DealerTask:
-    """Holds what one command is to make, and with whom."""
+    """Holds the terms of one command's ceremony, its dealers and committee, and the folder for the new epoch."""
 
     terms: CeremonyTerms
     committee: Committee
@@ -51,7 +59,7 @@ class DealerTask:
 
 @contextmanager
 def own_files(site: DealerSite) -> Iterator[CeremonyFiles]:
-    """Yields the dealer's files while no other command has them. Raises Conflict, and StorageUnavailable for a disk's error."""
+    """Locks the dealer's files against other commands, and yields them. Raises Conflict, StorageUnavailable."""
     files = CeremonyFiles(site.directory)
     try:
         with files.locked():
@@ -64,23 +72,25 @@ def own_files(site: DealerSite) -> Iterator[CeremonyFiles]:
 
 
 async def prepare(site: DealerSite, files: CeremonyFiles, names: DealerNames) -> None:
-    """Finishes the end of an attempt that a kill has cut short.
+    """Cleans up after a command that was killed while it ended an attempt, and checks the record of each dealer in ``names``.
 
-    Raises DealerCheated if there is evidence against one of ``names``, and DealerRefused if one has stopped after the pick of an
-    earlier attempt: a new attempt would give that dealer a new chance.
+    Raises DealerCheated if there is evidence against one of them. Raises DealerRefused if one has stopped after the pick of an
+    earlier attempt: a cheat can escape the checks that way, and a new attempt would give it a new chance.
     """
-    transcript, proofs = _transcript(site, files), files.evidence()
-    for evidence in proofs.values():
+    transcript, evidence_by_path = _load_transcript(site, files), files.evidence()
+    for evidence in evidence_by_path.values():
         if transcript and evidence.hellos == transcript.attempt.hellos:
-            await _close(site, files, transcript, evidence.accusation)
+            await _end_attempt(site, files, transcript, evidence.accusation)
     if files.seeds() is None:
         await drop_payloads(site.post)
-    for path, evidence in proofs.items():
+    for path, evidence in evidence_by_path.items():
         if evidence.cheat in names:
-            raise _cheated(evidence, path, names)
+            raise _cheat_error(evidence, path, names)
     unfinished = transcript.attempt.name if transcript else None
-    if stops := {dealer: paths for dealer in names if (paths := files.stops_of(dealer, besides=unfinished))}:
-        who, records = listed(names, stops), " ".join(str(path) for paths in stops.values() for path in paths)
+    stops = {dealer: paths for dealer in names if (paths := files.stops_of(dealer, besides=unfinished))}
+    if stops:
+        who = listed(names, stops)
+        records = " ".join(str(path) for paths in stops.values() for path in paths)
         raise DealerRefused(
             f"an earlier ceremony with {who} ended after the pick, before the runs were checked: that is how a cheat escapes",
             stops,
@@ -89,16 +99,20 @@ async def prepare(site: DealerSite, files: CeremonyFiles, names: DealerNames) ->
 
 
 async def run_attempt(site: DealerSite, files: CeremonyFiles, task: DealerTask, random: Random) -> KeyEpoch:
-    """Returns the epoch, which is then in ``task.out``. Raises the errors of :mod:`veil.ceremony.joint.failures`."""
+    """Begins or resumes the attempt, and returns the new epoch, whose files are then in ``task.out``.
+
+    If this ceremony has already finished, its epoch is read from there. Raises the errors of :mod:`veil.ceremony.joint.failures`.
+    """
     check_out(files, task.out)
     if files.seeds() is None:
         if files.finished().startswith(digest(task.terms)) and task.out.exists() and any(task.out.iterdir()):
             return load_epoch(task.out)[0]
         check_empty(task.out)
-    secrets = _secrets(files, task, random)
-    transcript = _transcript(site, files) or await _meet(site, files, secrets, task.names)
+    secrets = _load_or_draw_seeds(files, task, random)
+    transcript = _load_transcript(site, files) or await _meet(site, files, secrets, task.names)
     await greet(site, transcript.attempt)
-    dealer = (TwinDealer if task.terms.has_twins else JointDealer)(
+    dealer_class = TwinDealer if task.terms.has_twins else JointDealer
+    dealer = dealer_class(
         site=site,
         files=files,
         secrets=secrets,
@@ -115,19 +129,19 @@ async def run_attempt(site: DealerSite, files: CeremonyFiles, task: DealerTask, 
         await record_stop(files, transcript, AttemptPosts(site, transcript.attempt))
         raise
     except CeremonyEnded:
-        await _close(site, files, transcript, "left")
+        await _end_attempt(site, files, transcript, "left")
         raise
     with site.progress.step(f"everything written to {task.out}, and this dealer's seeds deleted"):
         epoch = deliver(files, task.out)
         files.save_finished(digest(task.terms) + digest(epoch))
-        await _close(site, files, transcript, "working")
+        await _end_attempt(site, files, transcript, "working")
     return epoch
 
 
 async def give_up(site: DealerSite) -> Epoch | None:
     """Ends the unfinished attempt, and returns its epoch's number, or None. Raises Conflict while a command runs."""
     with own_files(site) as files:
-        secrets, transcript = files.seeds(), _transcript(site, files)
+        secrets, transcript = files.seeds(), _load_transcript(site, files)
         if transcript is None:
             if secrets is not None:
                 await site.post.drop(HELLO)
@@ -138,11 +152,11 @@ async def give_up(site: DealerSite) -> Epoch | None:
             stopped = await record_stop(files, transcript, AttemptPosts(site, attempt))
             if step and (missing := stopped or [attempt.peers[dealer] for dealer in transcript.lacking(step)]):
                 site.progress.note(f"Tell the other operators. {advice(attempt, step, listed({}, missing))}")
-            await _close(site, files, transcript, "left")
+            await _end_attempt(site, files, transcript, "left")
         return Epoch(secrets.terms.epoch) if secrets else None
 
 
-def _secrets(files: CeremonyFiles, task: DealerTask, random: Random) -> DealerSeeds:
+def _load_or_draw_seeds(files: CeremonyFiles, task: DealerTask, random: Random) -> DealerSeeds:
     """Returns the seeds of the unfinished attempt, or new ones. Raises ConfigInvalid if the dealer is bound to other terms."""
     secrets = files.seeds()
     if secrets is not None and secrets.terms == task.terms:
@@ -158,13 +172,14 @@ def _secrets(files: CeremonyFiles, task: DealerTask, random: Random) -> DealerSe
     return secrets
 
 
-def _transcript(site: DealerSite, files: CeremonyFiles) -> DealerTranscript | None:
-    """Returns the transcript of a dealer that is bound."""
+def _load_transcript(site: DealerSite, files: CeremonyFiles) -> DealerTranscript | None:
+    """Returns the transcript of the unfinished attempt; None if the dealer is not bound to one."""
     agreed = files.hellos()
     return DealerTranscript(CeremonyAttempt(site.cluster, agreed.hellos), site.identity, files) if agreed else None
 
 
 async def _meet(site: DealerSite, files: CeremonyFiles, secrets: DealerSeeds, names: DealerNames) -> DealerTranscript:
+    """Exchanges hellos until all dealers agree, and binds this dealer to the attempt. Raises TermsDiffer."""
     try:
         with site.progress.step(f"{len(names)} dealers agree on the terms"):
             attempt = await DealersMeeting(site, hello_of(site.identity.peer_id, secrets), names).attempt()
@@ -178,16 +193,17 @@ async def _meet(site: DealerSite, files: CeremonyFiles, secrets: DealerSeeds, na
 async def _convict(
     site: DealerSite, files: CeremonyFiles, transcript: DealerTranscript, proven: CheatProven, names: DealerNames
 ) -> DealerCheated:
+    """Saves the evidence against a cheat, ends the attempt with the accusation, and returns the error to raise."""
     attempt, accusation = transcript.attempt, proven.accusation
     signed = accusation if isinstance(accusation, Signed) else sign(site.identity, site.cluster, accusation)
     cheat, finding = attempt.peers[proven.conviction.dealer], proven.conviction.finding
     evidence = CheatEvidence(hellos=attempt.hellos, accusation=signed, cheat=cheat, finding=finding)
     path = files.save_evidence(f"epoch-{attempt.terms.epoch}-{attempt.name.hex()[:16]}", evidence)
-    await _close(site, files, transcript, signed)
-    return _cheated(evidence, path, names)
+    await _end_attempt(site, files, transcript, signed)
+    return _cheat_error(evidence, path, names)
 
 
-def _cheated(evidence: CheatEvidence, path: Path, names: DealerNames) -> DealerCheated:
+def _cheat_error(evidence: CheatEvidence, path: Path, names: DealerNames) -> DealerCheated:
     name = listed(names, [evidence.cheat])
     return DealerCheated(
         f"{name} cheated in the ceremony for epoch {evidence.hellos[0].terms.epoch}: it {evidence.finding}",
@@ -197,16 +213,19 @@ def _cheated(evidence: CheatEvidence, path: Path, names: DealerNames) -> DealerC
     )
 
 
-async def _close(
-    site: DealerSite, files: CeremonyFiles, transcript: DealerTranscript, last_word: Signed | Literal["working", "left"]
+async def _end_attempt(
+    site: DealerSite, files: CeremonyFiles, transcript: DealerTranscript, outcome: Signed | Literal["working", "left"]
 ) -> None:
-    """Posts the last notice, with an accusation if ``last_word`` is one, and deletes the seeds and the payloads."""
+    """Posts the dealer's last notice, and deletes its seeds and payloads.
+
+    ``outcome`` is a signed accusation, "left" if the attempt ends without an epoch, or "working" after a success.
+    """
     posts = AttemptPosts(site, transcript.attempt)
-    if isinstance(last_word, Signed):
+    if isinstance(outcome, Signed):
         files.save_stops(transcript.attempt.name, ())  # the evidence names the cheat
-        await posts.put_accusation(last_word)
+        await posts.put_accusation(outcome)
     waits_for = transcript.lacking(transcript.last) if transcript.last else []
-    await posts.put_notice(transcript, waits_for=waits_for, state="accusing" if isinstance(last_word, Signed) else last_word)
+    await posts.put_notice(transcript, waits_for=waits_for, state="accusing" if isinstance(outcome, Signed) else outcome)
     await greet(site, transcript.attempt, over=True)
     files.discard()
     await drop_payloads(site.post)

@@ -1,4 +1,8 @@
-"""Finds what an instruction of Flux refers to: sources in the commit, and ConfigMaps and Secrets there or in the namespace."""
+"""Finds what a Kustomization or HelmRelease of Flux (an *instruction*) refers to: sources, ConfigMaps and Secrets.
+
+It looks first among the objects that the build has produced so far. After that it looks for a source in the commit's other files,
+and for a ConfigMap or Secret in the namespace.
+"""
 
 import base64
 from collections.abc import Mapping
@@ -36,7 +40,7 @@ StoredSpecs = Mapping[str, Obj]
 
 
 class InputMissing(Exception):
-    """An instruction refers to something that another one may still bring."""
+    """An instruction refers to an object that is not there yet. Another instruction may still produce it."""
 
 
 class StoredWanted(Exception):
@@ -53,11 +57,16 @@ class FluxInputs:
     namespace: str
     stored: StoredSpecs | None
     may_look_further: bool = False
-    """False while other instructions can go first: what they bring counts before other files and stored objects."""
+    """True if lookups may go beyond ``described``, to the commit's other files and to ``stored``.
+
+    It is False while other instructions can still run, because the objects that they produce have precedence.
+    """
     warnings: list[FieldError] = field(default_factory=list)
     intervals_s: list[float] = field(default_factory=list)
     described: dict[tuple[str, str, str], BuiltObject] = field(default_factory=dict)
-    _elsewhere: list[BuiltObject] | None = None
+    """The objects that the build has produced so far, by kind, namespace and name."""
+    _commit_sources: list[BuiltObject] | None = None
+    """All sources in the commit's files, read when they are first needed."""
 
     def namespace_of(self, obj: BuiltObject) -> str:
         return str(dig(obj.value, ["metadata", "namespace"]) or self.namespace)
@@ -66,9 +75,9 @@ class FluxInputs:
         if interval:
             self.intervals_s.append(parse_duration(interval))
 
-    def texts(self, user: BuiltObject, kind: str, name: str, *, optional: bool = False) -> dict[str, str]:
+    def texts(self, referrer: BuiltObject, kind: str, name: str, *, optional: bool = False) -> dict[str, str]:
         """Returns the data of a ConfigMap or Secret. Raises InputMissing, StoredWanted, InvalidInput."""
-        if described := self.described.get((kind, self.namespace_of(user), name)):
+        if described := self.described.get((kind, self.namespace_of(referrer), name)):
             valid, verdicts = validate_and_judge(described, kinds=(kind,), in_sync=True)
             if refusals := [verdict.remark for verdict in verdicts if verdict.effect is Effect.REFUSED]:
                 raise ManifestInvalid(refusals)
@@ -89,28 +98,29 @@ class FluxInputs:
             self.renderer.sops.secrets.update(*map(forms_of, texts.values()))
         return texts
 
-    def find(self, user: BuiltObject, ref: FluxReference) -> BuiltObject:
-        """Returns a source. Raises InputMissing, InvalidInput."""
+    def find(self, referrer: BuiltObject, ref: FluxReference) -> BuiltObject:
+        """Returns the source that ``referrer`` names by ``ref``. Raises InputMissing, InvalidInput."""
         if ref.kind not in SOURCE_KINDS:
             raise InvalidInput(f"a source of the kind {ref.kind!r} is not supported: name one of {', '.join(SOURCE_KINDS)}")
-        namespace = ref.namespace or self.namespace_of(user)
+        namespace = ref.namespace or self.namespace_of(referrer)
         if source := self.described.get((ref.kind, namespace, ref.name)):
             return source
         if not self.may_look_further or (ref.kind == "GitRepository" and ref.name in (BOOTSTRAP, self.name)):
             raise InputMissing
-        if self._elsewhere is None:
-            self._elsewhere = _sources_in(self.files)
-        named = [obj for obj in self._elsewhere if (obj.kind, obj.name) == (ref.kind, ref.name)]
-        sources = [obj for obj in named if obj.value["metadata"].get("namespace", namespace) == namespace]
-        sources = sources or named  # a Kustomization above this folder may move it
+        if self._commit_sources is None:
+            self._commit_sources = _sources_in(self.files)
+        same_name = [obj for obj in self._commit_sources if (obj.kind, obj.name) == (ref.kind, ref.name)]
+        sources = [obj for obj in same_name if obj.value["metadata"].get("namespace", namespace) == namespace]
+        sources = sources or same_name  # a Kustomization above this folder may move it
         if not sources:
             raise InputMissing(f"{ref.kind} {ref.name} is not in this repository: add its file")
         if other := next((obj for obj in sources if obj.value.get("spec") != sources[0].value.get("spec")), None):
             raise InputMissing(f"{ref.kind} {ref.name} differs in {sources[0].file} and {other.file}: include one in the folder")
         return sources[0]
 
-    def source(self, user: BuiltObject, ref: FluxReference) -> tuple[BuiltObject, FluxSourceSpec]:
-        source = self.find(user, ref)
+    def source(self, referrer: BuiltObject, ref: FluxReference) -> tuple[BuiltObject, FluxSourceSpec]:
+        """Returns a source with its spec. Raises as :meth:`find` does, and refuses a source that is suspended."""
+        source = self.find(referrer, ref)
         spec = spec_of(source, FluxSourceSpec, self.warnings)
         if spec.suspend:
             raise invalid(source, ("spec", "suspend"), "Veil keeps no copy of a source: pin its version, or suspend what uses it")
@@ -129,12 +139,12 @@ class FluxInputs:
         media_type = spec.layer_selector.get("mediaType", "")
         return self.renderer.servers.artifact(spec.url, _ref(spec), media_type, self.login(source, spec))
 
-    def files_of(self, user: BuiltObject, ref: FluxReference) -> tuple[CommitFiles, str]:
+    def files_of(self, referrer: BuiltObject, ref: FluxReference) -> tuple[CommitFiles, str]:
         """Returns the files of a source, and the patterns of those that it ignores."""
         if ref.kind == ARTIFACT:
-            return self._generated(user, ref), ""
+            return self._generate_artifact(referrer, ref), ""
         try:
-            source, spec = self.source(user, ref)
+            source, spec = self.source(referrer, ref)
         except InputMissing:
             if ref.kind == "GitRepository" and (ref.name == BOOTSTRAP or (ref.name == self.name and self.may_look_further)):
                 return self.files, ""
@@ -148,16 +158,17 @@ class FluxInputs:
             return self.files, spec.ignore
         return self.files.beside(servers.repository(spec.url, _ref(spec), self.login(source, spec))), spec.ignore
 
-    def _generated(self, user: BuiltObject, ref: FluxReference) -> CommitFiles:
+    def _generate_artifact(self, referrer: BuiltObject, ref: FluxReference) -> CommitFiles:
+        """Returns the files of an ExternalArtifact, as its ArtifactGenerator composes them. Raises InputMissing."""
         for (kind, namespace, _), generator in self.described.items():
-            if (kind, namespace) == (GENERATOR, ref.namespace or self.namespace_of(user)):
+            if (kind, namespace) == (GENERATOR, ref.namespace or self.namespace_of(referrer)):
                 spec = spec_of(generator, FluxGeneratorSpec, self.warnings)
                 for artifact in spec.artifacts:
                     if artifact.name == ref.name:
-                        return self._copied(generator, spec, artifact.copy)
+                        return self._copy_files(generator, spec, artifact.copy)
         raise InputMissing(f"no {GENERATOR} in these files makes the {ARTIFACT} {ref.name}: add it, or name a GitRepository")
 
-    def _copied(self, generator: BuiltObject, spec: FluxGeneratorSpec, copies: list[ArtifactCopy]) -> CommitFiles:
+    def _copy_files(self, generator: BuiltObject, spec: FluxGeneratorSpec, copies: list[ArtifactCopy]) -> CommitFiles:
         sources = {f"@{source.alias}": source for source in spec.sources if source.kind != ARTIFACT}
         contents: dict[str, bytes] = {}
         for copy in copies:
@@ -170,19 +181,20 @@ class FluxInputs:
 
 
 def _sources_in(files: CommitFiles) -> list[BuiltObject]:
-    """Returns the sources of a whole commit. Repositories keep them apart from the tenants' folders."""
+    """Returns the sources in all files of a commit. Repositories often keep them outside the tenants' folders."""
     sources: list[BuiltObject] = []
     folders = [""]
-    for folder in folders:
+    for folder in folders:  # the list grows as subfolders are found
         files.count(folder)
         for name, kind in files.folder(folder).items():
             path = join(folder, name)
             if kind is EntryKind.FOLDER and not name.startswith("."):
                 folders.append(path)
             elif kind is EntryKind.FILE and name.endswith(SUFFIXES):
-                with suppress(ManifestInvalid):  # a template, or another file that is none of this build's
+                with suppress(ManifestInvalid):  # a template, or another file that does not belong to this build
                     text = files.raw(path)
-                    sources += map(BuiltObject.of, documents(text, path) if b"source.toolkit.fluxcd.io/" in text else ())
+                    if b"source.toolkit.fluxcd.io/" in text:
+                        sources += map(BuiltObject.of, documents(text, path))
     return [obj for obj in sources if dig(obj.value, ["kind"]) in SOURCE_KINDS and dig(obj.value, ["metadata", "name"])]
 
 

@@ -1,8 +1,8 @@
-"""The node forgets the one-time sealing keys that no epoch can use (:mod:`veil.ceremony.sealing_keys`).
+"""Deletes the one-time keys that open a key share (:mod:`veil.ceremony.sealing_keys`), once the node has no use for them.
 
-The loader forgets a key as soon as the share is in the journal. This catches the rest: a crash between these two steps, and
-numbers that the chain gave to an epoch in which this node will never open a share. The chain's word has to stand for KEPT_S,
-because a chain can take an epoch back, and nothing brings a forgotten key back.
+The loader of an epoch deletes the key as soon as the share is in the journal. This module covers two other cases: a crash between
+these two steps, and an epoch in which this node will never open a share. In the second case it first waits for KEPT_S, because
+the chain can revert an epoch, and a deleted key is lost for good.
 """
 
 import logging
@@ -21,7 +21,7 @@ log = logging.getLogger(__name__)
 
 
 class SpentSealingKeys:
-    """Forgets sealing keys. :meth:`sync` is level-triggered, and asked every few minutes."""
+    """Deletes spent sealing keys. :meth:`sync` is level-triggered, and the node calls it every few minutes."""
 
     def __init__(
         self,
@@ -55,7 +55,11 @@ class SpentSealingKeys:
                 log.info("forgot the one-time key for epoch %d", number)
 
     def _is_useless(self, number: Epoch) -> bool:
-        """True if the number was skipped, or its epoch is retired, has other members, or gave this share to a lost journal."""
+        """True if this node will never open a share of the epoch with this number.
+
+        That is so if the chain has skipped the number or retired the epoch, if the registry names another journal of this node
+        for the share (one that was lost), or if the node is not in the epoch's committee.
+        """
         rows = {row.epoch: row for row in self._projection.epochs()}
         if (row := rows.get(number)) is None:
             return number < max(rows, default=0)

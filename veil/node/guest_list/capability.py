@@ -1,4 +1,8 @@
-"""Keeps the guests of this machine, and of its organisation's other machines, in the store."""
+"""Keeps an object in the store for each guest on this organisation's machines, so that a lender can list them.
+
+A guest is another organisation's replica, and that organisation is its *borrower*. The node knows its own guests, and regularly
+asks its *siblings*, the organisation's other nodes, for theirs.
+"""
 
 import asyncio
 import logging
@@ -34,14 +38,14 @@ ASK_S = 3.0
 ASKED_AT_ONCE = 16
 """How many other machines a node asks every ASK_S. In a larger organisation they take turns."""
 
-_UNHEARD = InstanceStatus(phase="Pending", reason=NODE_LOST, message="its node does not answer; it may still run there")
+_UNREACHABLE = InstanceStatus(phase="Pending", reason=NODE_LOST, message="its node does not answer; it may still run there")
 
 
 class GuestListCapability(Capability):
     def __init__(self, node: CoreParts) -> None:
         self._state, self._clock, self._peer = node.state, node.base.clock, node.base.identity.peer_id
         self._hosted = HostedGuests(node)
-        node.state.store.unwritten_kinds.add(GUEST)  # the name of a confidential image has to go with its replica
+        node.state.store.unwritten_kinds.add(GUEST)  # not on disk: a confidential image's name must not outlive its replica
         self._answers: dict[PeerId, tuple[bytes, tuple[HostedGuest, ...]]] = {}
         """The digest of each other machine's last answer, and its guests."""
         self._asked_s: dict[PeerId, float] = {}
@@ -58,6 +62,7 @@ class GuestListCapability(Capability):
         return {GUESTS: self._serve}
 
     async def _serve(self, sender: PeerId, payload: bytes) -> bytes:
+        """Returns this node's guests to a sibling; empty if the sibling has the same list already."""
         if not self._state.view.access.are_siblings(self._peer, sender):
             raise Forbidden("a node lists its guests only for its own organisation")
         answer = encode(GuestList(guests=self._hosted.all()))
@@ -83,7 +88,8 @@ class GuestListCapability(Capability):
         store, organisations, wanted = self._state.store, self._state.guests, {}
         placed = [(peer, guest) for peer, (_, guests) in self._answers.items() for guest in guests]
         placed += [(self._peer, guest) for guest in self._hosted.all()]
-        placed.sort(key=lambda entry: (entry[1].status != _UNHEARD, entry[1].status.phase == "Running"))  # of two, the last shows
+        # If two nodes list one replica, the later entry wins: a reachable one, and among those a running one.
+        placed.sort(key=lambda entry: (entry[1].status != _UNREACHABLE, entry[1].status.phase == "Running"))
         borrowers = {
             namespace: organisations.name_of(organisations.organisation(object_id(namespace, "")))
             for namespace in {guest.namespace for _, guest in placed}
@@ -100,13 +106,18 @@ class GuestListCapability(Capability):
         self._stored_facts = wanted
 
     def _public_metadata(self, guest: HostedGuest) -> Obj:
-        """Returns the workload's uid and labels. Those of a pool would hide a guest among pods, so only a true slot gets them."""
+        """Returns the public uid and labels of the guest's workload; empty if the workload is unknown.
+
+        A task pool's labels would hide the guest in lists of pods. So the result is also empty unless the workload and the guest
+        agree on whether it is a pool's slot.
+        """
         workload = find_public(self._state.store, "Workload", guest.namespace, guest.alias or guest.workload)
         if workload is None or is_pool(workload) != guest.is_slot:
             return {}
         return {"uid": workload["metadata"]["uid"], "labels": workload["metadata"].get("labels", {})}
 
     def _as_object(self, peer: PeerId, guest: HostedGuest, borrower: str, published: Obj, *, before: Obj) -> Obj:
+        """Returns the guest in the form of an Instance. ``before`` is the status that the store has for it so far."""
         workload = {
             "metadata": published | {"namespace": guest.namespace, "name": guest.workload, "annotations": {ALIAS: guest.alias}}
         }
@@ -129,4 +140,4 @@ class GuestListCapability(Capability):
 
 
 def _as_unreachable(guest: HostedGuest) -> HostedGuest:
-    return guest if guest.status.phase in ("Succeeded", "Failed") else replace(guest, status=_UNHEARD, reports=())
+    return guest if guest.status.phase in ("Succeeded", "Failed") else replace(guest, status=_UNREACHABLE, reports=())

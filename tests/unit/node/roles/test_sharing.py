@@ -13,7 +13,7 @@ from tests.doubles.roles import a_binding
 from tests.unit.node.world import OPERATOR, World
 from veil.access import role_scopes
 from veil.access.role_book import RoleBook
-from veil.access.role_scopes import ROLES_MAX_BYTES, merged, written
+from veil.access.role_scopes import ROLES_MAX_BYTES, merge_records, write_record
 from veil.access.roles import RoleKey
 from veil.errors import LimitExceeded, WireInvalid
 from veil.node.roles.organisation import OwnOrganisation
@@ -130,16 +130,16 @@ async def test_another_account_shares_only_within_a_founded_organisation(pair: t
 async def test_a_record_has_to_be_what_it_claims(pair: tuple[Node, Node]) -> None:
     for content in (b"?", b"[]", b"{}", b'{"metadata": 1}', msgspec.json.encode(ADA)):
         with pytest.raises(WireInvalid):
-            pair[0].book.hear(written(EMPTY, RoleKey("ClusterRoleBinding", "", "ada"), content, 1))
+            pair[0].book.hear(write_record(EMPTY, RoleKey("ClusterRoleBinding", "", "ada"), content, 1))
 
 
 async def test_records_merge_in_any_order_and_within_limits(monkeypatch: pytest.MonkeyPatch) -> None:
-    first = written(EMPTY, KEY, b"1", 1)
-    records = [written(first, KEY, content, 2).records[0] for content in (b"1", b"2", b"3")]
-    assert len({merged(EMPTY, order) for order in itertools.permutations(records)}) == 1
+    first = write_record(EMPTY, KEY, b"1", 1)
+    records = [write_record(first, KEY, content, 2).records[0] for content in (b"1", b"2", b"3")]
+    assert len({merge_records(EMPTY, order) for order in itertools.permutations(records)}) == 1
     with pytest.raises(LimitExceeded, match="ROLES_MAX_BYTES"):
-        written(first, KEY._replace(name="b"), bytes(ROLES_MAX_BYTES), 2)
+        write_record(first, KEY._replace(name="b"), bytes(ROLES_MAX_BYTES), 2)
     monkeypatch.setattr(role_scopes, "DELETIONS_KEPT", 2)
     for now_s, name in enumerate("zyx"):
-        first = written(first, KEY._replace(name=name), b"", now_s)
+        first = write_record(first, KEY._replace(name=name), b"", now_s)
     assert [one.name for one in first.records] == ["ada", "x", "y"]
