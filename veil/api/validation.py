@@ -13,7 +13,7 @@ from veil.api.targets import Validation
 from veil.errors import FieldError, Forbidden, ManifestInvalid
 from veil.manifest.fates.fields import Treatment
 from veil.manifest.kubernetes.bare_pods import with_stored_metadata
-from veil.manifest.kubernetes.forms import KubernetesForm, fate_of, unheard
+from veil.manifest.kubernetes.forms import KubernetesForm, fate_of, ignored_fields
 from veil.manifest.kubernetes.init_resources import in_annotation
 from veil.manifest.kubernetes.once import is_once, once_field
 from veil.manifest.kubernetes.pod_placement import reads_back_as
@@ -132,8 +132,8 @@ def _unhonoured(new: Obj, live: Obj | None, written_at: Callable[[Path], Path]) 
         added += [(written_at(one.path), one.message) for one in misplaced if one not in stored]
         if added:
             raise ManifestInvalid([FieldError(path_text(path), message) for path, message in added])
-    harmless = unheard(new)
-    known = unheard(live) if live and harmless else []
+    harmless = ignored_fields(new)
+    known = ignored_fields(live) if live and harmless else []
     said = [*((one.path, one.message) for one in lost), *(one for one in harmless if one not in known)]
     return tuple(f"{path_text(path)} {remark}" for path, remark in said)
 

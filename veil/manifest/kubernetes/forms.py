@@ -1,7 +1,7 @@
-"""Lists the kinds of Kubernetes that are another form of one of ours, and how each is read and shown.
+"""Lists the Kubernetes kinds that Veil stores as one of its own, such as a Deployment as a Workload, and converts both ways.
 
-People and their tools write these forms. They are turned into ours before anything looks at them, and errors name the fields
-that were written.
+Users and their tools write these *forms*. The node converts an object to Veil's form ("ours") before anything else looks at it,
+and errors name the fields as the user wrote them.
 """
 
 import base64
@@ -51,8 +51,7 @@ class KubernetesForm(NamedTuple):
     holds: Callable[[Obj], bool] = lambda obj: True
     """True for each of our objects that is shown in this form."""
     ignored: Callable[[Obj], Iterable[tuple[Path, str]]] = lambda obj: ()
-    """Yields where an object that was written in this form asks for something, and why nothing comes of it, as far as
-    :mod:`veil.manifest.fates.fields` cannot say that."""
+    """Yields the path of each ignored field with the reason, for the cases that :mod:`veil.manifest.fates.fields` lacks."""
 
     @property
     def message(self) -> str:
@@ -73,27 +72,33 @@ def form_of(api_version: object, kind: object) -> KubernetesForm | None:
     return next((form for form in FORMS if (form.api_version, form.kind) == (api_version, kind)), None)
 
 
-def unheard(obj: Obj) -> list[tuple[Path, str]]:
-    """Returns where a valid object asks for something harmless, and why nothing comes of it."""
-    found = [one for form in FORMS if form.stored == obj["kind"] for one in form.ignored(obj)]
-    return found + [(one.path, f"is ignored: {one.fate.why}") for one in asked_in_vain(obj) if not one.is_refused]
+def ignored_fields(obj: Obj) -> list[tuple[Path, str]]:
+    """Returns the path of each field of a valid object that has no effect and does no harm, with the reason."""
+    ignored: list[tuple[Path, str]] = []
+    for form in FORMS:
+        if form.stored == obj["kind"]:
+            ignored += form.ignored(obj)
+    for field in unhonoured_fields(obj):
+        if not field.is_refused:
+            ignored.append((field.path, f"is ignored: {field.fate.why}"))
+    return ignored
 
 
-def asked_in_vain(obj: Obj) -> Iterator[Unhonoured]:
+def unhonoured_fields(obj: Obj) -> Iterator[Unhonoured]:
     """Yields the fields of a valid object that are not honoured, by their places in Kubernetes' form."""
     form = next((form for form in FORMS if form.stored == obj["kind"] and form.holds(obj)), None)
     if form is None or not form.message:
         return in_metadata(obj["metadata"], obj["kind"])
-    found = unhonoured(form.show({name: part for name, part in obj.items() if name != "status"}), form.message)
-    return (one for one in found if not (is_once(obj) and once_field(one.path)))
+    fields = unhonoured(form.show({name: part for name, part in obj.items() if name != "status"}), form.message)
+    return (field for field in fields if not (is_once(obj) and once_field(field.path)))
 
 
 def fate_of(located: Located, path: Path) -> Fate | None:
-    """Returns the fate of a field that the schema of ``located`` lacks; None for a field that Kubernetes lacks there, too."""
+    """Returns how Veil treats a Kubernetes field that the schema of ``located`` lacks; None if Kubernetes lacks it, too."""
     if located.message:
         return fate_at(located.written_at(path), located.message)
-    found = (fate_at(form.written_at(path), form.message) for form in FORMS if form.stored == located.value.get("kind"))
-    return next((fate for fate in found if fate and fate is not WITHOUT_REASON and fate.treatment is not Treatment.IGNORED), None)
+    fates = (fate_at(form.written_at(path), form.message) for form in FORMS if form.stored == located.value.get("kind"))
+    return next((fate for fate in fates if fate and fate is not WITHOUT_REASON and fate.treatment is not Treatment.IGNORED), None)
 
 
 def in_our_form(located: Located) -> Located:
@@ -106,16 +111,16 @@ def in_our_form(located: Located) -> Located:
     return replace(located, value=ingresses.ours(value)) if is_ingress and located.file else located
 
 
-def _flat(kind: str, read: Callable[[Obj], Obj] = lambda obj: obj) -> KubernetesForm:
+def _flat_form(kind: str, read: Callable[[Obj], Obj] = lambda obj: obj) -> KubernetesForm:
     """Returns the form of a kind of ``v1`` whose fields stand beside its metadata, and below ``spec`` in ours."""
 
-    def ours(obj: Obj) -> Obj:
+    def translate(obj: Obj) -> Obj:
         obj = read(obj)
         spec = {name: value for name, value in obj.items() if name not in ("apiVersion", "kind", "metadata", "status")}
         metadata = {"metadata": obj["metadata"]} if "metadata" in obj else {}
         return {"apiVersion": API_VERSION, "kind": kind, **metadata, "spec": spec}
 
-    def shown(obj: Obj) -> Obj:
+    def show(obj: Obj) -> Obj:
         return {"apiVersion": "v1", "kind": kind, "metadata": obj["metadata"], **(obj.get("spec") or {})}
 
     def schema() -> Schema:
@@ -124,11 +129,11 @@ def _flat(kind: str, read: Callable[[Obj], Obj] = lambda obj: obj) -> Kubernetes
         named = {"apiVersion": {"type": "string", "description": "v1"}, "kind": whole["properties"]["kind"]}
         return {**whole, "properties": {**named, "metadata": whole["properties"]["metadata"], **fields}}
 
-    return KubernetesForm("v1", kind, kind, ours, shown, lambda path: path[1:] if path[:1] == ("spec",) else path, schema)
+    return KubernetesForm("v1", kind, kind, translate, show, lambda path: path[1:] if path[:1] == ("spec",) else path, schema)
 
 
-def _with_texts(secret: Obj) -> Obj:
-    """``stringData`` is for writing: Kubernetes shows it as a part of ``data``, too."""
+def _merge_string_data(secret: Obj) -> Obj:
+    """Returns a Secret with its ``stringData`` encoded into ``data``, as Kubernetes stores it."""
     texts, data = secret.get("stringData") or {}, secret.get("data") or {}
     if not isinstance(texts, dict) or not isinstance(data, dict) or not all(isinstance(text, str) for text in texts.values()):
         return secret
@@ -136,9 +141,11 @@ def _with_texts(secret: Obj) -> Obj:
     return rest | {"data": data | {name: base64.b64encode(text.encode()).decode() for name, text in texts.items()}}
 
 
-def _service(obj: Obj) -> Obj:
-    """Returns a Service in our form, without its status and its address, which the node sets. A port that leads to the same one
-    need not say so."""
+def _read_service(obj: Obj) -> Obj:
+    """Returns a Service in our form, without its status and its address, which the node sets.
+
+    A ``targetPort`` that equals its ``port`` is left out.
+    """
     new = {**{name: value for name, value in obj.items() if name != "status"}, "apiVersion": API_VERSION}
     spec = new.get("spec")
     if isinstance(spec, dict) and is_shown_alone(spec.get("clusterIP")):
@@ -150,28 +157,28 @@ def _service(obj: Obj) -> Obj:
     return {**new, "spec": {**new["spec"], "ports": plain}}
 
 
-def _shown_service(obj: Obj) -> Obj:
+def _show_service(obj: Obj) -> Obj:
     return {**obj, "apiVersion": "v1", "status": obj.get("status") or {"loadBalancer": {}}}
 
 
-def _policy(obj: Obj) -> Obj:
+def _read_policy(obj: Obj) -> Obj:
     return {**{name: value for name, value in obj.items() if name != "status"}, "apiVersion": API_VERSION}
 
 
-def _shown_policy(obj: Obj) -> Obj:
-    """Shows a policy with all its types: Kubernetes' tools take a direction that is not named as not narrowed."""
+def _show_policy(obj: Obj) -> Obj:
+    """Returns a NetworkPolicy with all its ``policyTypes``: to Kubernetes' tools, a direction that is not named is open."""
     spec = obj.get("spec")
     named = {"spec": {**spec, "policyTypes": [*types_of(spec)]}} if spec else {}
     return {**obj, "apiVersion": POLICIES_VERSION, **named}
 
 
-def _namespace(obj: Obj) -> Obj:
+def _read_namespace(obj: Obj) -> Obj:
     """Returns a Namespace in our form, without its status, which the node sets."""
     rest = {name: value for name, value in obj.items() if name != "status"}
     return {**rest, "apiVersion": API_VERSION, "spec": obj.get("spec") or {}}
 
 
-def _shown_namespace(obj: Obj) -> Obj:
+def _show_namespace(obj: Obj) -> Obj:
     return {**obj, "apiVersion": "v1"}
 
 
@@ -261,9 +268,9 @@ FORMS = (
         task_pools.schema,
         task_pools.is_pool,
     ),
-    _flat("ConfigMap"),
-    _flat("Secret", _with_texts),
-    KubernetesForm("v1", "Service", "Service", _service, _shown_service, as_is, lambda: schemas.schema("Service")),
+    _flat_form("ConfigMap"),
+    _flat_form("Secret", _merge_string_data),
+    KubernetesForm("v1", "Service", "Service", _read_service, _show_service, as_is, lambda: schemas.schema("Service")),
     KubernetesForm(
         ingresses.NETWORKING_VERSION,
         ingresses.KIND,
@@ -288,8 +295,8 @@ FORMS = (
         POLICIES_VERSION,
         "NetworkPolicy",
         "NetworkPolicy",
-        _policy,
-        _shown_policy,
+        _read_policy,
+        _show_policy,
         as_is,
         lambda: schemas.schema("NetworkPolicy"),
     ),
@@ -325,8 +332,8 @@ FORMS = (
         "v1",
         "Namespace",
         "Namespace",
-        _namespace,
-        _shown_namespace,
+        _read_namespace,
+        _show_namespace,
         as_is,
         lambda: schemas.schema("Namespace"),
     ),

@@ -14,17 +14,26 @@ class SortedTable(Generic[V]):
         self._names: list[str] = []
 
     def get(self, name: str) -> V | None:
-        return next(iter(self.values[self._row(name)]), None)
+        index, is_present = self._locate(name)
+        return self.values[index] if is_present else None
 
     def put(self, name: str, value: V | None) -> bool:
         """Replaces the name's value; None removes it. Returns True if that changed the table."""
-        row, values = self._row(name), [] if value is None else [value]
-        if self.values[row] == values:
+        index, is_present = self._locate(name)
+        if value is None:
+            if is_present:
+                del self._names[index], self.values[index]
+            return is_present
+        if not is_present:
+            self._names.insert(index, name)
+            self.values.insert(index, value)
+            return True
+        if self.values[index] is value or self.values[index] == value:
             return False
-        self._names[row], self.values[row] = [name] * len(values), values
+        self.values[index] = value
         return True
 
-    def _row(self, name: str) -> slice:
-        """Returns where the name stands, or the empty slice where it belongs."""
-        at = bisect_left(self._names, name)
-        return slice(at, at + (self._names[at : at + 1] == [name]))
+    def _locate(self, name: str) -> tuple[int, bool]:
+        """Returns the index at which the name stands or belongs, and whether it is there."""
+        index = bisect_left(self._names, name)
+        return index, index < len(self._names) and self._names[index] == name

@@ -10,7 +10,7 @@ from veil.kube_rules.quantity import parse_bytes
 from veil.manifest import own_names
 from veil.manifest.claims import own_volumes
 from veil.manifest.kubernetes.cronjobs import LABEL_CRONJOB
-from veil.manifest.kubernetes.forms import asked_in_vain
+from veil.manifest.kubernetes.forms import unhonoured_fields
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.kubernetes.volume_claims import size_of
 from veil.manifest.network import access_limits
@@ -29,7 +29,9 @@ class LostLimit(NamedTuple):
 
 def lost_limits(obj: Obj) -> list[LostLimit]:
     """Returns those of a valid object, by their places in Kubernetes' form. Annotations below veil.dev/ are left out."""
-    found = [LostLimit(one.path, f"is not supported: {one.fate.why}", one.value) for one in asked_in_vain(obj) if one.is_refused]
+    found = [
+        LostLimit(one.path, f"is not supported: {one.fate.why}", one.value) for one in unhonoured_fields(obj) if one.is_refused
+    ]
     if obj["kind"] == "Namespace":
         found += [LostLimit(*label) for label in wrong_labels(obj)]
     found += zero_sizes(obj)

@@ -8,7 +8,7 @@ import yaml
 from veil.errors import ManifestInvalid
 from veil.manifest.kubernetes import deployments, jobs
 from veil.manifest.kubernetes.bare_pods import holds, pod_of, workload_of
-from veil.manifest.kubernetes.forms import unheard
+from veil.manifest.kubernetes.forms import ignored_fields
 from veil.manifest.validation.validate import read, validate_object
 from veil.objects.split import split
 from veil.wire.steering import Steering
@@ -79,7 +79,7 @@ def test_errors_name_what_was_written(written: dict[str, Any], message: str) -> 
 
 
 def test_what_is_ignored_is_named_where_it_was_written() -> None:
-    (found,) = unheard(validate_object(workload_of(pod(priorityClassName="high"))))
+    (found,) = ignored_fields(validate_object(workload_of(pod(priorityClassName="high"))))
     assert found[0] == ("spec", "priorityClassName")
 
 

@@ -8,7 +8,7 @@ import yaml
 
 from veil.errors import InvalidInput, ManifestInvalid
 from veil.manifest.kubernetes.cronjobs import LABEL_CRONJOB, ours, schema, shown, workload_for
-from veil.manifest.kubernetes.forms import unheard
+from veil.manifest.kubernetes.forms import ignored_fields
 from veil.manifest.validation.validate import default, read, validate_object
 from veil.manifest.values.cron import CronSchedule
 from veil.objects.canonical import Admitted
@@ -58,7 +58,9 @@ def test_it_is_read_and_shown_as_it_was_written() -> None:
     assert job["spec"]["template"]["spec"]["serviceAccountName"] == "shop"
     assert "selector" not in job["spec"]
     assert default(validate_object(ours(again)))["spec"] == default(cronjob)["spec"]
-    assert [path for path, _ in unheard(cronjob)] == [("spec", "jobTemplate", "spec", "template", "spec", "serviceAccountName")]
+    assert [path for path, _ in ignored_fields(cronjob)] == [
+        ("spec", "jobTemplate", "spec", "template", "spec", "serviceAccountName")
+    ]
 
 
 def test_a_run_is_a_valid_workload_and_nothing_of_the_cronjob_is_public() -> None:

@@ -12,7 +12,7 @@ from tests.unit.docs.proofs import ROOT
 from tests.unit.manifest.kubernetes.charts import manifest
 from veil.errors import ManifestInvalid
 from veil.manifest.kubernetes.deployments import OWNER, counts_of_newest, deployment_of, schema, workload_of
-from veil.manifest.kubernetes.forms import unheard
+from veil.manifest.kubernetes.forms import ignored_fields
 from veil.manifest.kubernetes.pod_owners import ANNOTATED
 from veil.manifest.validation.validate import default, read, validate_object
 from veil.objects.canonical import Admitted
@@ -168,7 +168,7 @@ def test_affinity_as_others_write_it(affinity: dict[str, Any], is_apart: bool, i
     written["spec"]["template"]["metadata"]["name"] = "web"
     workload = workload_of(written)
     assert stored(workload)["placement"]["antiAffinity"] is is_apart
-    assert any("affinity" in path for path, _ in unheard(workload)) is is_warned
+    assert any("affinity" in path for path, _ in ignored_fields(workload)) is is_warned
     assert _missing(written, deployment_of({**workload, "spec": stored(workload)})) == set()
 
 
@@ -251,9 +251,9 @@ def test_what_cannot_be_had_is_refused_with_the_way_out(at: tuple[str | int, ...
 
 
 def test_what_changes_nothing_is_said_where_it_matters() -> None:
-    said = {path[-1] for path, _ in unheard(workload_of(web(progressDeadlineSeconds=5)))}
+    said = {path[-1] for path, _ in ignored_fields(workload_of(web(progressDeadlineSeconds=5)))}
     assert said == {"serviceAccountName", "progressDeadlineSeconds", "revisionHistoryLimit"}
-    assert not list(unheard({"kind": "Workload", "metadata": {"annotations": {OWNER.note: "[1]"}}})), (
+    assert not list(ignored_fields({"kind": "Workload", "metadata": {"annotations": {OWNER.note: "[1]"}}})), (
         "users can write annotations"
     )
 
@@ -288,7 +288,7 @@ def test_what_tools_write_out_changes_nothing_and_is_not_remarked_on() -> None:
     written["spec"]["template"]["spec"] |= PLAIN_FIELDS
     workload = workload_of(written)
     assert stored(workload) == plain
-    assert not {path[-1] for path, _ in unheard(workload)} & PLAIN_FIELDS.keys()
+    assert not {path[-1] for path, _ in ignored_fields(workload)} & PLAIN_FIELDS.keys()
     assert _missing(written, deployment_of({**workload, "spec": stored(workload)})) == set()
 
 
@@ -329,7 +329,7 @@ def test_an_init_container_that_asks_for_more_than_it_gets_is_remarked_on() -> N
         written["spec"]["template"]["spec"]["initContainers"] = [first]
         workload = workload_of(written)
         assert _missing(written, deployment_of({**workload, "spec": stored(workload)})) == set()
-        return {message for path, message in unheard(workload) if path[-1] == "resources"}
+        return {message for path, message in ignored_fields(workload) if path[-1] == "resources"}
 
     assert remarks("64Mi") == set()
     assert remarks("65Mi") == {"is ignored: it gets what all containers request together, which is less memory"}

@@ -8,7 +8,7 @@ import yaml
 from veil.errors import ManifestInvalid
 from veil.manifest.ending import WorkOutcome
 from veil.manifest.kubernetes import deployments, jobs
-from veil.manifest.kubernetes.forms import unheard
+from veil.manifest.kubernetes.forms import ignored_fields
 from veil.manifest.kubernetes.jobs import job_of, schema, workload_of
 from veil.manifest.validation.validate import default, read, validate_object
 from veil.objects.canonical import Admitted
@@ -58,7 +58,7 @@ def test_a_job_becomes_a_workload() -> None:
     assert spec["confidential"]
     assert "paused" not in spec
     assert workload_of(migrate(suspend=True))["spec"]["paused"] is True
-    assert {path[-1] for path, _ in unheard(workload_of(migrate()))} == {"serviceAccountName"}
+    assert {path[-1] for path, _ in ignored_fields(workload_of(migrate()))} == {"serviceAccountName"}
 
 
 @pytest.mark.parametrize(

@@ -21,7 +21,7 @@ from tests.unit.manifest.kubernetes.charts import (
     term,
 )
 from veil.errors import ManifestInvalid
-from veil.manifest.kubernetes.forms import form_of, unheard
+from veil.manifest.kubernetes.forms import form_of, ignored_fields
 from veil.manifest.kubernetes.wishes import remarks_on_groups
 from veil.manifest.validation.validate import read
 from veil.manifest.values.located import path_text
@@ -70,7 +70,7 @@ def test_each_rule_reaches_the_envelope_and_no_other(pod: Obj, fields: Obj) -> N
     assert {
         name: getattr(found, name) for name in found.__struct_fields__ if getattr(found, name) != getattr(plain, name)
     } == fields
-    assert not unheard(stored(manifest(pod)))
+    assert not ignored_fields(stored(manifest(pod)))
 
 
 @pytest.mark.parametrize("kind", ["Deployment", "StatefulSet", "Job", "CronJob"])
@@ -115,7 +115,7 @@ def test_a_rule_that_was_removed_through_another_node_is_not_shown() -> None:
 )
 def test_a_wish_that_cannot_be_honoured_gets_a_warning(kind: str, pod: Obj, said: str, applies: bool) -> None:
     obj = stored(manifest(pod, kind))
-    (warning,) = (f"{path_text(path)} {why}" for path, why in unheard(obj))
+    (warning,) = (f"{path_text(path)} {why}" for path, why in ignored_fields(obj))
     assert said in warning
     assert ("apart" in obj["spec"].get("workload", obj)["spec"]["placement"]) is applies
 

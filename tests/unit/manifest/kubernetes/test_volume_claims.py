@@ -5,7 +5,7 @@ import yaml
 
 from veil.agent.plan.references import in_place
 from veil.errors import ManifestInvalid
-from veil.manifest.kubernetes.forms import form_of, unheard
+from veil.manifest.kubernetes.forms import form_of, ignored_fields
 from veil.manifest.references import gathered, missing
 from veil.manifest.validation.validate import read
 from veil.objects.split import split
@@ -52,7 +52,7 @@ def test_a_claim_is_shown_as_it_was_written() -> None:
 
 def test_what_nothing_comes_of_is_said() -> None:
     text = CLAIM.replace("ReadWriteOnce]", "ReadWriteMany]\n  storageClassName: fast\n  volumeMode: Filesystem")
-    assert [path[-1] for path, _ in unheard(one(text))] == ["accessModes", "storageClassName"]
+    assert [path[-1] for path, _ in ignored_fields(one(text))] == ["accessModes", "storageClassName"]
 
 
 def test_a_deployment_names_it_and_all_replicas_go_there() -> None:
