@@ -401,6 +401,7 @@ class Core:
             self.holdings.note_finished(key)
 
     def release(self, key: ReplicaKey) -> Effects:
+        """Notes that a replica has stopped completely on this node."""
         if key not in self.renewals.notices:
             self.candidate.vacancies.note_stopped(key)
         self._report_room(key)

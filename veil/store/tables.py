@@ -1,7 +1,7 @@
-"""Provides tables whose changes can be undone block by block, for reorgs.
+"""Provides the tables of ``store.db``, whose changes can be undone block by block when the chain reorganises.
 
-Before a row changes, what was there is written to ``undo`` together with the block that changes it. A reorg plays that back,
-newest first. What nobody takes back any more is dropped (:meth:`veil.store.writer.Writer.finish`).
+Before a row changes, its old value is written to the table ``undo``, with the block that changes it. A reorg plays these entries
+back, newest first. Entries of blocks that can no longer be undone are dropped (:meth:`veil.store.writer.Writer.finish`).
 """
 
 import sqlite3
@@ -61,11 +61,15 @@ POLICY = Table("policy", ("one", "policy"), 1)
 NOTICES = Table("notices", ("what", "key", "value", "due_s"), 2)
 LOG = Table("log", ("shard", "sequence", "root", "count", "data", "sender", "block", "term"), 2)
 ENDED = Table("ended", ("kind", "object_id", "generation"), 2)
-"""The last generations of objects that were deleted, where the cluster has or had a channel; of workloads also where lives are
-marked."""
+"""The last generation of each deleted object, in a cluster that has or had a state channel.
+
+That of a workload is also kept where the lives of namespaces are marked (:mod:`veil.store.name_reuse`).
+"""
 
 BEGUN = Table("begun", ("kind", "id", "at_s"), 2)
-"""When objects and nodes (kind 0, by peer) came to the registry, by their blocks' time. Not of all: some endpoints tell none.
+"""When each object and node came to the registry, by its block's time. A node has the kind 0, and its peer ID as ``id``.
+
+Rows can be missing, because some endpoints report no time.
 """
 
 DELETED = Table("deleted", ("kind", "object_id", "envelope", "at_s", "namespace_owner"), 2)
@@ -96,75 +100,76 @@ Row = tuple[Any, ...]
 
 
 class Tables:
-    """Reads and undoable writes over one connection. Transactions are the caller's; one that writes ends with :meth:`keep`.
+    """Reads rows and writes them undoably, over one connection.
 
-    What is written waits here, where reads find it, until a scan of its table or the end: what changes twice is written once,
-    and many rows go in one statement, which takes less CPU.
+    The caller owns the transaction, and ends one that writes with :meth:`keep`. Writes are buffered, and reads see the buffer. A
+    table's buffer is flushed at a scan or at the end. So a row that changes twice is written once, and many rows go into one
+    statement, which takes less CPU.
     """
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
         self._undo: list[tuple[int, str, Row, Row | None]] = []
-        self._waiting: dict[str, dict[Row, Row | None]] = {name: {} for name in TABLES}
-        """By table and key: the row, None for one that is erased."""
+        self._buffers: dict[str, dict[Row, Row | None]] = {name: {} for name in TABLES}
+        """The rows that are not written yet, by table and key; None for an erased row."""
         self.changed: set[str] = set()
-        """The names of the tables that are not what they were."""
+        """The names of the tables that have changed."""
 
     def read(self, table: Table, *key: Any) -> Row | None:
-        waiting = self._waiting[table.name]
-        if key in waiting:
-            return waiting[key]
+        buffer = self._buffers[table.name]
+        if key in buffer:
+            return buffer[key]
         row: Row | None = self._connection.execute(_FIND[table.name], key).fetchone()
         return row
 
     def scan(self, table: Table, condition: str = "1", *values: Any) -> list[Row]:
-        """Rows by primary key. ``condition`` is SQL written in this package, never made of data."""
+        """Returns the matching rows, ordered by primary key. ``condition`` is SQL written in this package, never made of data."""
         self._flush(table.name)
         order = ", ".join(table.columns[: table.key])
         return self._connection.execute(f"{_SELECT[table.name]} WHERE {condition} ORDER BY {order}", values).fetchall()
 
     def add_block(self, row: Row) -> None:
-        """A row of BLOCKS. How to undo it need not be written: its key says when it came."""
+        """Adds a row to BLOCKS. It needs no entry in ``undo``, because its key is the block that added it."""
         self.changed.add(BLOCKS.name)
-        self._waiting[BLOCKS.name][row[:1]] = row
+        self._buffers[BLOCKS.name][row[:1]] = row
 
     def write(self, table: Table, row: Row, *, block: int, new: bool = False) -> None:
-        """Insert or replace ``row`` as something that ``block`` did. ``new``: the caller knows that there was none."""
+        """Inserts or replaces ``row`` as a change of ``block``. With ``new`` the caller knows that there is no such row yet."""
         key = row[: table.key]
         self.changed.add(table.name)
         self._undo.append((block, table.name, key, None if new else self.read(table, *key)))
-        self._waiting[table.name][key] = row
+        self._buffers[table.name][key] = row
 
     def erase(self, table: Table, *key: Any, block: int) -> None:
         self.changed.add(table.name)
         self._undo.append((block, table.name, key, self.read(table, *key)))
-        self._waiting[table.name][key] = None
+        self._buffers[table.name][key] = None
 
     def _flush(self, name: str) -> None:
-        waiting = self._waiting[name]
-        if not waiting:
+        buffer = self._buffers[name]
+        if not buffer:
             return
-        self._connection.executemany(_REPLACE[name], (row for row in waiting.values() if row is not None))
-        self._connection.executemany(_DELETE[name], (key for key, row in waiting.items() if row is None))
-        waiting.clear()
+        self._connection.executemany(_REPLACE[name], (row for row in buffer.values() if row is not None))
+        self._connection.executemany(_DELETE[name], (key for key, row in buffer.items() if row is None))
+        buffer.clear()
 
     def keep(self, after_block: int) -> None:
-        """Write what waits, and how to undo what blocks above ``after_block`` did.
+        """Writes the buffered rows, and the entries that undo the blocks after ``after_block``.
 
-        During a long catching-up most of it never has to be.
+        While a node catches up over many blocks, this spares it most of the entries.
         """
         for name in TABLES:
             self._flush(name)
-        wanted = [
+        entries = [
             (block, name, msgspec.msgpack.encode(key), None if before is None else msgspec.msgpack.encode(before))
             for block, name, key, before in self._undo
             if block > after_block
         ]
-        self._connection.executemany("INSERT INTO undo (block, tab, key, before) VALUES (?, ?, ?, ?)", wanted)
+        self._connection.executemany("INSERT INTO undo (block, tab, key, before) VALUES (?, ?, ?, ?)", entries)
         self._undo.clear()
 
     def undo(self, to_block: int) -> None:
-        """Make every table what it was after ``to_block``."""
+        """Restores every table to its state after ``to_block``."""
         self.keep(-1)
         self.changed.update(TABLES)
         records: Iterable[Row] = self._connection.execute(
@@ -179,7 +184,7 @@ class Tables:
         self._connection.execute("DELETE FROM blocks WHERE number > ?", (to_block,))
 
     def forget(self, up_to_block: int) -> None:
-        """Drop what is needed only to undo blocks up to ``up_to_block``. One block row at or below it stays: the cursor."""
+        """Drops what is needed only to undo blocks up to ``up_to_block``. One block row at or below it stays, as the cursor."""
         self._connection.execute("DELETE FROM undo WHERE block <= ?", (up_to_block,))
         self._connection.execute(
             "DELETE FROM blocks WHERE number < (SELECT max(number) FROM blocks WHERE number <= ?)", (up_to_block,)

@@ -3,7 +3,8 @@
 A directory keeps its path for life: nothing is moved under a running program, and a Kubernetes cluster could not move it. So a
 claim names the directory, which may have been made for a StatefulSet or for an earlier claim of the same name.
 
-Hosts go by what the chain calls a claim. An alias names no StatefulSet, so a claim with a hidden name has a folder of its own.
+The node that has the data knows a claim by its name on the chain. If the name is hidden, that is an alias, which reveals no
+StatefulSet. So such a claim has a folder of its own.
 """
 
 import re
@@ -23,7 +24,7 @@ from veil.wire.steering import ClaimOrigin
 
 _Name = Annotated[str, Meta(max_length=253, pattern=r"^[A-Za-z0-9._-]*\Z")]
 
-_AFTER_VOLUME = re.compile(r"-(.+)-(0|[1-9][0-9]{0,3})", re.ASCII)
+_AFTER_VOLUME = re.compile(r"-(?P<owner>.+)-(?P<replica>0|[1-9][0-9]{0,3})", re.ASCII)
 
 
 class ClaimAddress(Message, frozen=True, tag="veil/claim-address.1"):
@@ -52,8 +53,9 @@ class ClaimAddress(Message, frozen=True, tag="veil/claim-address.1"):
         return object_id(self.namespace, self.owner)
 
     def path(self, line: str) -> str:
-        """Returns the path below a node's directory of claims. ``line``: see :func:`home_name`."""
-        return f"{home_name(self.owner_id, self.uid.hex(), line)}/{f'{self.volume}-{self.replica}' if self.volume else 'data'}"
+        """Returns the path below a node's directory of claims. ``line`` is as in :func:`home_name`."""
+        directory = f"{self.volume}-{self.replica}" if self.volume else "data"
+        return f"{home_name(self.owner_id, self.uid.hex(), line)}/{directory}"
 
 
 def claim_name(volume: str, workload: str, replica: int) -> str:
@@ -64,19 +66,23 @@ def claim_name(volume: str, workload: str, replica: int) -> str:
 def home_name(owner: ObjectId, uid: str, line: str) -> str:
     """Returns the name of the folder with all directories that were made for one claim or StatefulSet.
 
-    An envelope's writer chooses ``uid``. The node takes ``line`` from the namespace's life (:mod:`veil.store.name_reuse`), so a
-    later owner of the namespace's name cannot name an earlier one's folder.
+    An envelope's writer can choose any ``uid``. So the node adds ``line``, a suffix that tells a namespace from an earlier one of
+    the same name (:mod:`veil.store.name_reuse`). A later owner of that name then cannot name an earlier owner's folder.
     """
     return f"{owner.hex()}.{uid}{line}"
 
 
 def address_at(namespace: str, claim: str, origin: ClaimOrigin) -> ClaimAddress:
-    """Returns the directory that ``origin`` names for a claim. An origin that does not fit the name counts as a claim's."""
+    """Returns the directory that ``origin`` names for a claim.
+
+    If the claim's name is not VOLUME-STATEFULSET-REPLICA with the origin's length of VOLUME, it is a plain claim's directory.
+    """
     uid, volume_chars = origin
-    rest = _AFTER_VOLUME.fullmatch(claim[volume_chars:]) if volume_chars else None
-    if rest is None or int(rest[2]) >= REPLICAS_MAX:
+    match = _AFTER_VOLUME.fullmatch(claim[volume_chars:]) if volume_chars else None
+    if match is None or int(match["replica"]) >= REPLICAS_MAX:
         return ClaimAddress(namespace=namespace, owner=claim, uid=uid)
-    return ClaimAddress(namespace=namespace, owner=rest[1], uid=uid, volume=claim[:volume_chars], replica=int(rest[2]))
+    volume, replica = claim[:volume_chars], int(match["replica"])
+    return ClaimAddress(namespace=namespace, owner=match["owner"], uid=uid, volume=volume, replica=replica)
 
 
 def address_in(claim: Envelope, name: str = "") -> ClaimAddress:
@@ -90,7 +96,7 @@ def sealed_size(node: PeerId, size_bytes: int) -> bytes:
 
 
 def opened_size(identity: Identity, sealed: bytes) -> int:
-    """Returns the bytes that :func:`sealed_size` was given; 0 if there are none for this node."""
+    """Returns the size in bytes that :func:`sealed_size` has sealed; 0 if it is missing, or sealed to another node."""
     with suppress(Untrusted):
         return int.from_bytes(identity.open(sealed), "big") if sealed else 0
     return 0

@@ -1,7 +1,12 @@
-"""Chooses which form a node writes: the extensible one where the cluster's least version reads it, and a released one elsewhere.
+"""Writes envelopes and resources in a form that every node of the cluster can read.
 
-``extensible`` is always :func:`veil.wire.policy.reads_extensible` of the registry's policy. Reading needs no such choice:
-:func:`veil.wire.codec.decode` takes every form. Node infos and the policy are written by their own modules, in the same way.
+There are two forms. The *extensible* one names its fields, and so can get new ones. The *released* one is the fixed form of
+releases up to 0.3.0 (:mod:`veil.wire.released`). A node writes it for as long as the cluster's least version allows nodes that
+read no other.
+
+Callers pass :func:`veil.wire.policy.reads_extensible` of the registry's policy as ``extensible``. Reading needs no such choice,
+because :func:`veil.wire.codec.decode` accepts every form. Node infos and the policy are written by their own modules, in the same
+way.
 """
 
 from collections.abc import Iterator
@@ -29,37 +34,40 @@ _SPARE_BYTES = 320
 
 def least_version_hint() -> str:
     """Returns the next step for a user whose cluster still writes the released forms."""
-    return f"ask an administrator to run `veil policy set --least-version {_since()}` once all nodes are updated"
+    version = _first_extensible_version()
+    return f"ask an administrator to run `veil policy set --least-version {version}` once all nodes are updated"
 
 
-def _since() -> str:
+def _first_extensible_version() -> str:
     from veil.wire import compatibility  # `veil apply` loads it only for a refusal
 
     return compatibility.EXTENSIBLE_FORMS.version
 
 
 class WrittenEnvelope(NamedTuple):
-    """Holds what the registry gets, and the annex that it names by digest; that is empty where there is none."""
+    """Holds the bytes for the registry, and those of the annex that they name by digest; empty if there is no annex."""
 
     data: bytes
     annex: bytes = b""
 
 
 def write_envelope(envelope: Envelope, annex: Annex, *, extensible: bool) -> WrittenEnvelope:
-    """Returns the bytes of ``envelope``, which has its labels and places in itself. Raises InvalidInput, LimitExceeded.
+    """Encodes ``envelope``, which still contains its labels and places. Raises InvalidInput, LimitExceeded.
 
-    What the registry has no room for moves into ``annex``: the labels first, and then the places, which placement waits for.
+    What the registry has no room for moves into ``annex``: the labels first, and the places last, because placement then has to
+    wait for the annex.
     """
     if not extensible:
         with for_older_nodes():
             return WrittenEnvelope(_released_envelope(envelope))
-    for rest, content in _shorter_and_shorter(envelope, replace(annex, labels={}, places=())):
-        if len(data := encode(rest)) <= ENVELOPE_MAX_BYTES:
-            _readable(data, Envelope)
-            if content:
-                _readable(content, Annex)
-            return WrittenEnvelope(data, content)
-    with suppress(LimitExceeded):  # without the names of fields it is some bytes shorter: what fitted once goes on fitting
+    for on_chain, annex_bytes in _annex_splits(envelope, replace(annex, labels={}, places=())):
+        if len(data := encode(on_chain)) <= ENVELOPE_MAX_BYTES:
+            _read_back(data, Envelope)
+            if annex_bytes:
+                _read_back(annex_bytes, Annex)
+            return WrittenEnvelope(data, annex_bytes)
+    # The released form has no names of fields, and so is a little shorter. An envelope that fitted in it must still fit.
+    with suppress(LimitExceeded):
         return WrittenEnvelope(_released_envelope(envelope))
     raise LimitExceeded(
         f"the public envelope takes {len(data)} bytes without its labels, ENVELOPE_MAX_BYTES is {ENVELOPE_MAX_BYTES}",
@@ -67,20 +75,20 @@ def write_envelope(envelope: Envelope, annex: Annex, *, extensible: bool) -> Wri
     )
 
 
-def _shorter_and_shorter(envelope: Envelope, annex: Annex) -> Iterator[tuple[Envelope, bytes]]:
-    """Yields what stays on the chain and the annex's bytes, with more and more in the annex."""
+def _annex_splits(envelope: Envelope, annex: Annex) -> Iterator[tuple[Envelope, bytes]]:
+    """Yields the ways to split an envelope into its part on the chain and the annex's bytes, with more in the annex each time."""
 
-    def beside(rest: Envelope, annex: Annex) -> tuple[Envelope, bytes]:
+    def with_annex(on_chain: Envelope, annex: Annex) -> tuple[Envelope, bytes]:
         content = encode(annex)
-        return replace(rest, annex=sha256(content)), content
+        return replace(on_chain, annex=sha256(content)), content
 
     if not annex.unknown:
         yield replace(envelope, annex=b""), b""
-    rest, annex = replace(envelope, labels={}), replace(annex, labels=envelope.labels)
-    yield beside(rest, annex)
+    on_chain, annex = replace(envelope, labels={}), replace(annex, labels=envelope.labels)
+    yield with_annex(on_chain, annex)
     if places := envelope.steering.places:
-        steering = replace(rest.steering, places=(), places_in_annex=True)
-        yield beside(replace(rest, steering=steering), replace(annex, places=places))
+        steering = replace(on_chain.steering, places=(), places_in_annex=True)
+        yield with_annex(replace(on_chain, steering=steering), replace(annex, places=places))
 
 
 def _released_envelope(envelope: Envelope) -> bytes:
@@ -88,12 +96,12 @@ def _released_envelope(envelope: Envelope) -> bytes:
     data = encode_envelope(EnvelopeV4.of(envelope))
     rewritten = {"labels", "node_selector", "runtime_class", "places", "annex"}
     rewritten |= {field for label, field in STEERING_LABELS.items() if label in envelope.labels}
-    require_carried(envelope, _readable(data, Envelope), rewritten=rewritten)
+    require_carried(envelope, _read_back(data, Envelope), rewritten=rewritten)
     return data
 
 
-def _readable(data: bytes, kind: type[M]) -> M:
-    """Returns the message as nodes read it. Raises InvalidInput where they would not: the object would vanish for all."""
+def _read_back(data: bytes, kind: type[M]) -> M:
+    """Decodes ``data`` as other nodes will. Raises InvalidInput if that fails, because the object would vanish for all nodes."""
     try:
         return decode(data, kind)
     except WireInvalid as error:
@@ -103,19 +111,20 @@ def _readable(data: bytes, kind: type[M]) -> M:
 def write_resources(resources: Resources, *, extensible: bool) -> bytes:
     """Returns the plaintext of a ``resources`` part. Raises LimitExceeded.
 
-    The released form has no room for what was written: readers then show what is reserved.
+    The released form has no room for the figures as the user wrote them, so its readers show the reserved figures.
     """
     if extensible:
-        return encode(_filled(resources) if resources.written else resources)
+        return encode(_pad(resources) if resources.written else resources)
     with for_older_nodes():
         data = encode(ResourcesV1.of(resources))
         rewritten = {"written", "surplus_bytes", "ports", "directories", "nfs", "shared"}
-        found_in_template = {"features", "registries", "images"}  # by the node that gets the replica, which then gives it up
+        # The node that gets the replica finds these needs in the template, and gives the replica up if it cannot meet them.
+        found_in_template = {"features", "registries", "images"}
         require_carried(resources, decode(data, Resources), rewritten=rewritten | found_in_template)
     return data
 
 
-def _filled(resources: Resources) -> Resources:
+def _pad(resources: Resources) -> Resources:
     """Returns ``resources`` with a filler, so that their length depends only on the containers' names and on the needs."""
     names = resources.containers.keys() | resources.written.keys()
     containers = dict.fromkeys(resources.containers, ContainerResources())
@@ -124,14 +133,17 @@ def _filled(resources: Resources) -> Resources:
     return replace(resources, filler=bytes(max(0, room - len(encode(resources)))))
 
 
-def require_carried(wanted: ExtensibleMessage, found: ExtensibleMessage, *, rewritten: set[str]) -> None:
-    """Raises LimitExceeded for a field that a released form lost. The form has a way of its own for the ``rewritten`` ones."""
-    for name in set(wanted.__struct_fields__) - rewritten:
-        one, other = getattr(wanted, name), getattr(found, name)
-        if isinstance(one, ExtensibleMessage):
-            require_carried(one, other, rewritten=rewritten)
-        elif one != other:
-            raise LimitExceeded(f"the field {', '.join(one) if name == 'unknown' else name} cannot be written")
+def require_carried(original: ExtensibleMessage, decoded: ExtensibleMessage, *, rewritten: set[str]) -> None:
+    """Raises LimitExceeded if a field of ``original`` was lost on its way through a released form into ``decoded``.
+
+    The ``rewritten`` fields are not compared, because the form has its own way to treat them.
+    """
+    for name in set(original.__struct_fields__) - rewritten:
+        value, decoded_value = getattr(original, name), getattr(decoded, name)
+        if isinstance(value, ExtensibleMessage):
+            require_carried(value, decoded_value, rewritten=rewritten)
+        elif value != decoded_value:
+            raise LimitExceeded(f"the field {', '.join(value) if name == 'unknown' else name} cannot be written")
 
 
 @contextmanager
@@ -141,6 +153,6 @@ def for_older_nodes() -> Iterator[None]:
         yield
     except LimitExceeded as error:
         raise LimitExceeded(
-            f"{error.message} while the cluster allows nodes before {_since()}",
+            f"{error.message} while the cluster allows nodes before {_first_extensible_version()}",
             hint=f"ask for less (fewer or shorter labels, for example), or {least_version_hint()}",
         ) from error

@@ -1,4 +1,7 @@
-"""Describes the fields of a Workload that change while its replicas run on, and how they name the nodes that have its data."""
+"""Defines a Workload's *steering*: the fields of its envelope that can change while its replicas keep running.
+
+Among them are the *places*, which name the nodes that have the replicas' data.
+"""
 
 from typing import Annotated
 
@@ -23,14 +26,17 @@ NOT_FETCHED = "not fetched"
 """Stands in place of a node while this node lacks the annex that has the places."""
 
 ClaimOrigin = tuple[Bytes16, UInt]
-"""Names the object for which a claim's directory was made: its uid, and how many characters of the claim's name are the volume of
-a StatefulSet. With 0 it is an earlier claim of that name. So a claim can name no data of another name."""
+"""Names the object for which a claim's directory was made, by its uid and a length.
+
+For a StatefulSet, the length says how many characters of the claim's name are the volume's name. A length of 0 means an earlier
+claim of the same name. The rest follows from the claim's own name, so a claim cannot point to the data of another name.
+"""
 
 DELETION_GRACE_MAX_S = 3600
-"""No node gives a container more."""
+"""The longest grace period that a node gives a container."""
 
 SEALED_SIZE_BYTES = 56
-"""Eight bytes in a sealed box."""
+"""The length of a claim's sealed size: eight bytes in a sealed box."""
 
 
 class Steering(ExtensibleMessage, frozen=True):
@@ -102,7 +108,7 @@ class Steering(ExtensibleMessage, frozen=True):
 
     @property
     def belongs_to_nodes(self) -> bool:
-        """True if a replica that is on some node has no place on another one."""
+        """True if a replica cannot move to another node: the workload runs on every node, or leaves data there."""
         return self.every_node or self.leaves_data
 
     def place(self, replica: int) -> str:
@@ -118,7 +124,7 @@ class Steering(ExtensibleMessage, frozen=True):
 
 
 def place_of(peer: bytes) -> str:
-    """Returns what the chain says of a node that has data."""
+    """Returns the place that names the node ``peer`` on the chain."""
     return peer.hex()[-PLACE_CHARS:]
 
 
@@ -127,7 +133,7 @@ def is_at(place: str, peer: bytes) -> bool:
     return same_place(place, place_of(peer))
 
 
-def same_place(one: str, other: str) -> bool:
+def same_place(first: str, second: str) -> bool:
     """True if both are equal, or one is the short form of the other."""
-    short, long = sorted((one, other), key=len)
+    short, long = sorted((first, second), key=len)
     return short in (long, long[-SHORT_PLACE_CHARS:])

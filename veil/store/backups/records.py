@@ -1,7 +1,9 @@
-"""Keeps what home nodes have to agree on about backups in ConfigMaps, which are sealed to them and outlive every node.
+"""Stores the rules and the state of backups in ConfigMaps, called *records*, so that all home nodes agree on them.
 
-A rule outlives its annotations, so the node that was asked writes the rules of a claim or a StatefulSet into one ConfigMap. Each
-claim has another for its backups, its last failure and its restore. No template names them, so a change restarts nothing.
+A ConfigMap is sealed to the home nodes, and outlives every single node. Users write rules as annotations of a claim or a
+StatefulSet. A rule has to outlive these, so the node that receives the write copies the object's rules into one record. Each
+claim has another record for its backups, its last failure and its restore. No template names a record, so a change restarts
+nothing.
 """
 
 import hashlib
@@ -66,7 +68,7 @@ class BackupState(Struct, frozen=True, kw_only=True, rename="camel"):
 
     claim: str
     uid: str
-    """That of :attr:`BackedClaim.uid`: other data under that name has no part in this state."""
+    """The claim's :attr:`BackedClaim.uid`. The state does not apply to a claim of the same name with other data."""
     copies: tuple[ListedCopy, ...] = ()
     earlier: tuple[str, ...] | None = None
     """The IDs of the backups that were made of an earlier claim of that name; None if the claim's node did not say."""
@@ -85,7 +87,7 @@ class BackupState(Struct, frozen=True, kw_only=True, rename="camel"):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BackedClaim:
-    """Is a stored claim with its rule: its own, or that of its claim template."""
+    """Holds a stored claim with its backup rule: its own, or that of its StatefulSet's claim template."""
 
     stored: Obj
     rule: BackupRule
@@ -146,7 +148,7 @@ def _text(record: Obj | None) -> str:
 
 
 def rules_in(record: Obj | None) -> OwnerRules | None:
-    """Returns None for a record that is missing, sealed to other nodes, or of another form."""
+    """Returns the rules in a record; None if it is missing, sealed to other nodes, or of another form."""
     try:
         return msgspec.json.decode(_text(record), type=OwnerRules)
     except msgspec.DecodeError:
@@ -154,7 +156,7 @@ def rules_in(record: Obj | None) -> OwnerRules | None:
 
 
 def state_in(record: Obj | None) -> BackupState | None:
-    """Returns None as :func:`rules_in` does."""
+    """Returns the state in a record; None if it is missing, sealed to other nodes, or of another form."""
     try:
         return msgspec.json.decode(_text(record), type=BackupState)
     except msgspec.DecodeError:
@@ -162,37 +164,38 @@ def state_in(record: Obj | None) -> BackupState | None:
 
 
 def state_of(claim: BackedClaim, store: ObjectStore) -> BackupState:
-    found = state_in(store.find(RECORD, claim.namespace, state_name(claim.name)))
-    return found if found is not None and found.uid == claim.uid else BackupState(claim=claim.name, uid=claim.uid)
+    state = state_in(store.find(RECORD, claim.namespace, state_name(claim.name)))
+    return state if state is not None and state.uid == claim.uid else BackupState(claim=claim.name, uid=claim.uid)
 
 
 def rules_to_record(obj: Obj, live: Obj | None, store: ObjectStore, now_s: float) -> OwnerRules | None:
-    """Returns the rules that a write of ``obj`` has to record, maybe none at all; None if the record stays as it is.
+    """Returns the record to store when ``obj`` replaces ``live``; None if the stored record stays as it is.
 
-    A write that leaves this node's annotations alone changes no record: another node may have been given newer ones.
+    The result has no rules if the annotations were removed. A write that leaves this node's annotations alone does not replace
+    recorded rules, because another node may have received newer ones.
     """
-    rules, before, metadata = backup_rules(obj), backup_rules(live) if live else {}, metadata_of(obj)
+    rules, live_rules, metadata = backup_rules(obj), backup_rules(live) if live else {}, metadata_of(obj)
     record = store.find(RECORD, metadata.get("namespace", ""), rules_name(obj["kind"], metadata["name"]))
-    if not rules and not before and (live is not None or record is None):
+    if not rules and not live_rules and (live is not None or record is None):
         return None
-    if rules == before and record is not None and not record.get("spec"):  # it is sealed to other nodes
+    if rules == live_rules and record is not None and not record.get("spec"):  # it is sealed to other nodes
         return None
-    known = rules_in(record)
-    known = known if known is not None and known.uid == _owner_uid(obj) else None
-    if known is not None and (rules == known.rules or (rules == before and known.rules)):
+    recorded = rules_in(record)
+    recorded = recorded if recorded is not None and recorded.uid == _owner_uid(obj) else None
+    if recorded is not None and (rules == recorded.rules or (rules == live_rules and recorded.rules)):
         return None
-    since_s = known.since_s if known and known.rules else int(now_s)
+    since_s = recorded.since_s if recorded and recorded.rules else int(now_s)
     return OwnerRules(kind=obj["kind"], name=metadata["name"], uid=_owner_uid(obj), since_s=since_s, rules=rules)
 
 
 def rules_to_renew(obj: Obj, store: ObjectStore, now_s: float) -> OwnerRules | None:
-    """Returns the rules of this node's annotations if their record is gone. One that says otherwise may be newer, and stays."""
+    """Returns the rules of this node's annotations if their record is gone. A record that differs may be newer, and stays."""
     is_gone = store.find(RECORD, obj["metadata"]["namespace"], rules_name(obj["kind"], obj["metadata"]["name"])) is None
     return rules_to_record(obj, obj, store, now_s) if is_gone else None
 
 
 def _owner_uid(obj: Obj) -> str:
-    """A claim's rule belongs to its directory, so that `veil undelete` brings both back."""
+    """Returns the uid that rules belong to. For a claim it is its directory's, so that `veil undelete` brings both back."""
     return str(uuid.UUID(bytes=address_of(obj).uid) if obj["kind"] == CLAIM else obj["metadata"]["uid"])
 
 
@@ -215,7 +218,7 @@ def _with_rule(claim: Obj, store: ObjectStore) -> BackedClaim | None:
 def records_for(claim: Obj, store: ObjectStore) -> Iterator[tuple[OwnerRules, str]]:
     """Yields the records with a rule for the claim, and its key in them: first its own, then that of its StatefulSet.
 
-    The latter goes on when the StatefulSet is deleted, until another of that name is written.
+    A StatefulSet's record still applies after its deletion, until another StatefulSet of that name is written.
     """
     namespace, name = claim["metadata"]["namespace"], claim["metadata"]["name"]
     own = rules_in(store.find(RECORD, namespace, rules_name(CLAIM, name)))
@@ -226,10 +229,15 @@ def records_for(claim: Obj, store: ObjectStore) -> Iterator[tuple[OwnerRules, st
 
 def template_records(store: ObjectStore, namespace: str, name: str) -> Iterator[tuple[OwnerRules, str]]:
     """Yields the records of StatefulSets that have a rule for a claim of that name, and its key in them."""
-    for address in (address_at(namespace, name, (bytes(16), chars)) for chars, sign in enumerate(name) if sign == "-"):
-        theirs = rules_in(store.find(RECORD, namespace, rules_name("Workload", address.owner))) if address.volume else None
-        if theirs is not None and address.volume in theirs.rules:
-            yield theirs, address.volume
+    # Such a claim is named VOLUME-STATEFULSET-REPLICA, and the volume's name may end at any dash.
+    dashes = [index for index, character in enumerate(name) if character == "-"]
+    for volume_chars in dashes:
+        address = address_at(namespace, name, (bytes(16), volume_chars))
+        if not address.volume:
+            continue
+        record = rules_in(store.find(RECORD, namespace, rules_name("Workload", address.owner)))
+        if record is not None and address.volume in record.rules:
+            yield record, address.volume
 
 
 def backup_status(claim: BackedClaim, state: BackupState) -> Obj:
@@ -243,7 +251,7 @@ def backup_status(claim: BackedClaim, state: BackupState) -> Obj:
         status["lastFailure"] = {"time": rfc3339(state.failed_s), "message": state.failure}
     status["failing"] = state.failing or bool(claim.rule.problem)
     if (order := state.restore) is not None:
-        copies = {name: {"id": one.id, "time": rfc3339(one.at_s)} for name, one in order.copies.items()}
+        copies = {name: {"id": backup.id, "time": rfc3339(backup.at_s)} for name, backup in order.copies.items()}
         phase = order.phase if order.released else "Restoring"
         status["restore"] = {"id": order.id, "phase": phase, "copies": copies, "message": order.message, "notes": [*order.notes]}
         status["restore"]["cancelled"] = order.cancelled

@@ -1,4 +1,8 @@
-"""Lets a node tell the committee which replicas it holds, so that members give their keys to no other node."""
+"""Defines how a node tells the committee which replicas it holds, so that members give their keys to no other node.
+
+A *claim* here is a node's proof that a replica was placed on it. An *endorsement* is a committee member's signature that confirms
+the node as the holder. Both sides refer to a claim by its :func:`name_of` (:mod:`veil.placement.committee.holders`).
+"""
 
 from collections.abc import Iterable
 from typing import Annotated
@@ -31,17 +35,19 @@ class Holding(Message, frozen=True, tag="veil/holding.1"):
     whole: bool
     """True if ``added`` replaces all that was told before."""
     added: Annotated[tuple[AnyBound, ...], Meta(max_length=HELD_MAX)]
+    """The node's new claims."""
     dropped: Annotated[tuple[Bytes32, ...], Meta(max_length=HELD_MAX)]
+    """The names of the claims that it has given up."""
     digest: Bytes32
     """The SHA-256 of the sorted names of all that the node holds now."""
     freed: Annotated[tuple[Leaf, ...], Meta(max_length=HELD_MAX)] = ()
-    """Its former replicas that run at most once, and may be placed again all the same."""
+    """Its former replicas that run at most once, and may be placed again anyway."""
     succeeded: Annotated[tuple[Leaf, ...], Meta(max_length=HELD_MAX)] = ()
     """Its replicas that run at most once, and have just succeeded."""
 
 
 class EndorsedHolding(Holding, frozen=True, tag="veil/holding.2"):
-    """Adds the signatures that the node has, and asks for the member's own where that is missing."""
+    """Adds the endorsements that the node has collected, and so asks for the member's own where that is missing."""
 
     endorsements: Annotated[tuple[Endorsements, ...], Meta(max_length=HELD_MAX)] = ()
     """One item for each of ``added``."""
@@ -53,7 +59,7 @@ class HoldingHeard(Message, frozen=True, tag="veil/holding-heard.1"):
     """Answers a Holding."""
 
     agrees: bool
-    """True if the member's list has that digest. Otherwise the node sends the whole list next time."""
+    """True if the member's list has the Holding's ``digest``. Otherwise the node sends the whole list next time."""
 
 
 class HeldElsewhere(Message, frozen=True, tag="veil/held-elsewhere.1"):
@@ -66,7 +72,7 @@ class HeldElsewhere(Message, frozen=True, tag="veil/held-elsewhere.1"):
 
 
 class HolderQuestion(Message, frozen=True, tag="veil/holder-question.1"):
-    """A node that hears two endorsed claims to one replica asks a committee member whether this one is the holder's."""
+    """Asks a committee member whether ``leaf`` is the holder's. A node asks when it sees two endorsed claims to one replica."""
 
     leaf: Leaf
     nonce: Bytes16
