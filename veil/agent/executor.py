@@ -1,7 +1,7 @@
-"""Carries out the decisions for an Instance: makes and starts containers with all they need, or notes what prevents it.
+"""Carries out the decisions for an Instance: it creates, starts, stops and removes containers, with all that they need.
 
-Nothing is decided here (:mod:`veil.agent.decisions`). What fails is remembered as its container's trouble, and a later look
-goes on.
+:mod:`veil.agent.decisions` decides what to do. If a step fails or has to wait, the executor records the reason as the container's
+*trouble*, which the Instance's status shows. The agent's next pass over the Instance tries again.
 """
 
 import asyncio
@@ -65,7 +65,7 @@ DISK_NEEDED_BYTES = 1 << 20
 
 
 WHOLE = ""
-"""The Instance's own row has this name among its containers' restarts. No container has that name."""
+"""The name of the Instance's own row in the table of restarts, where each container has a row under its name."""
 
 
 class RestartTable(Protocol):
@@ -113,7 +113,7 @@ class Executor:
         self._starts = NamespaceSlots(STARTS_AT_ONCE, "the start of a container")
 
     async def carry_out(self, key: ReplicaKey, plan: InstancePlan, decision: Decision) -> bool:
-        """Carries the actions out in order. False when something could not be done now: a later look goes on with it."""
+        """Carries the actions out in order. Returns False if one could not be done now, and the next pass has to try it again."""
         stuck: set[str] = set()
         for action in decision.actions:
             if action.container in stuck:
@@ -129,29 +129,30 @@ class Executor:
         return not stuck
 
     async def make_ready(self, key: ReplicaKey, plan: InstancePlan) -> None:
-        """Does all but the start for an Instance that must not run yet. What cannot be done is left for when it may.
+        """Prepares an Instance whose place is only reserved, without starting it. What fails is left until it may run.
 
-        Images are fetched: a promise is kept but for rare failures, and on a chain that takes minutes to be final the download
-        is over by then. A network is not made: its neighbours would see it, and its ports be taken.
+        Its images are fetched: a reservation rarely falls through, and on a chain that takes minutes to be final the download is
+        over by then. Its network is not made, because its neighbours would see it, and its ports would be taken.
         """
         actual = await self._containers.of(key, [planned.spec.id for planned in plan.everything])
         decision = before_start(plan, actual, self._clock.now_s())
         if plan.network is not None or plan.containers[0].spec.processes_of:
             for planned in plan.everything:
-                self._images.ensure(self._image(key, plan, planned), key)
+                self._images.ensure(self._image_request(key, plan, planned), key)
             decision = Decision(actions=tuple(action for action in decision.actions if action.verb is Verb.REMOVE))
         await self.carry_out(key, plan, decision)
         self._troubles.forget(key)
 
-    def _image(self, key: ReplicaKey, plan: InstancePlan, planned: Planned) -> ImageRequest:
+    def _image_request(self, key: ReplicaKey, plan: InstancePlan, planned: Planned) -> ImageRequest:
         reference = parse_reference(planned.spec.image)
         login = plan.logins.find(reference.registry, reference.repository)
         made_before = self.history(key, planned.name).started
         return image_request(planned.spec.image, login, planned.pull, key, made_before=made_before, own=plan.own)
 
     async def _act(self, key: ReplicaKey, plan: InstancePlan, action: Action) -> bool:
+        """Carries out one action. Returns False if the container has to wait."""
         if action.verb is Verb.REMOVE:
-            if action.gives_back:  # before it is gone: how it ended is known no longer then
+            if action.gives_back:  # this try does not count: note that while the container still shows how it ended
                 history = self.history(key, action.container)
                 self.remember(key, action.container, replace(history, count=history.count - 1))
             await self._containers.remove(key, action.id, grace_s=action.grace_s)
@@ -161,13 +162,13 @@ class Executor:
             await self._containers.stop(action.id, grace_s=grace_s)
             return True
         (planned,) = [planned for planned in plan.everything if planned.name == action.container]
-        if not await self._is_prepared(key, plan, planned.name):
+        if not await self._prepare(key, plan, planned.name):
             return False
-        image = self._image(key, plan, planned)
+        image = self._image_request(key, plan, planned)
         if plan.network is not None:
             if action.verb is Verb.CREATE:
                 self._images.ensure(image, key)  # the image is fetched while the network is made
-            if not await self._network_ready(key, plan.network, action):
+            if not await self._prepare_network(key, plan.network, action):
                 return False
         if addresses.has_marks(planned.spec):
             try:
@@ -177,7 +178,7 @@ class Executor:
                 return False
             if action.verb is not Verb.CREATE and await self._has_other_addresses(planned.spec):
                 await self._containers.remove(key, action.id, grace_s=0)
-                return True  # and it is made anew at the next look
+                return True  # the next pass creates it with the new addresses
         if action.verb is not Verb.CREATE and planned.gpus and not await self._gpus.may_start(action.id):
             await self._containers.remove(key, action.id, grace_s=0)
             return True
@@ -188,12 +189,12 @@ class Executor:
             if (folder := self._volumes.guest_folder(key.text)) is not None:
                 planned = replace(planned, spec=replace(planned.spec, layer=folder.layer(planned.name)))
             await self._provide_pause(key, planned.spec)
-            return await self._make(key, planned)
+            return await self._create_with_gpus(key, planned)
         if not await self._images.may_start(image, key, action.id):
             return self._wait_for_image(key, planned, image)
         if plan.datasets and not await self._datasets_allow(key, plan, planned.name, starting=planned):
             return False
-        self._prepare_logs(key, planned.name)  # the sweep of an Instance that went may have met the one that came back
+        self._prepare_logs(key, planned.name)  # again: the cleanup after an earlier Instance of this name may have removed them
         await self._provide_pause(key, planned.spec)
         await self._put_log_aside(key, action)
         self._remember_start(key, action)
@@ -217,8 +218,8 @@ class Executor:
             async with self._starts.taken(key.namespace_id, at_most_s=START_MAX_S):
                 await self._containers.start(id)
 
-    async def _is_prepared(self, key: ReplicaKey, plan: InstancePlan, container: str) -> bool:
-        """True if the container may have, and has, what it needs beside its image and its network."""
+    async def _prepare(self, key: ReplicaKey, plan: InstancePlan, container: str) -> bool:
+        """Checks permissions and prepares all that the container needs besides its image and network. False if it has to wait."""
         if plan.awaits_objects:
             return False
         if plan.lacks_key:
@@ -244,7 +245,7 @@ class Executor:
             self._volumes.home(key.text).parent.mkdir(parents=True, exist_ok=True, mode=0o700)
         if plan.hosts is not None:
             self._volumes.write_hosts(plan.hosts)
-        return not plan.volumes or await self._volumes_ready(key, plan, container)
+        return not plan.volumes or await self._prepare_volumes(key, plan, container)
 
     async def _choose_disk(self, instance: str, plan: InstancePlan) -> None:
         """Puts a new guest on the guests' file system. An Instance stays on the disk on which it began. Raises NotFound."""
@@ -262,7 +263,7 @@ class Executor:
         self._logs.prepare(key.text, container, last_words_in=folder.container(container) if folder else None)
 
     async def _datasets_allow(self, key: ReplicaKey, plan: InstancePlan, container: str, starting: Planned | None = None) -> bool:
-        """True if the Instance has its datasets; with ``starting``, if that container may start and the record says so."""
+        """Prepares the Instance's datasets or, with ``starting``, admits and records that container's start. False if refused."""
         try:
             if self._datasets is None:
                 raise Forbidden("this node has no datasets", hint="run it on a node that has them")
@@ -276,18 +277,18 @@ class Executor:
         return True
 
     async def _addresses(self, plan: InstancePlan) -> Addresses:
-        """Raises ContainerFailed where the runtime does not say them in time."""
+        """Returns the addresses of the Instance and its node. Raises ContainerFailed if the runtime reports them too late."""
         if plan.network is not None and self._networks is not None:
             return self._networks.addresses(plan.network.home.name)
         if self._networks is not None and not plan.host_network:
             return LOOPBACK
-        machines = await asyncio.to_thread(lambda: own_address(ROUTES.read_text()))
-        return Addresses(machines, machines)
+        machine_address = await asyncio.to_thread(lambda: own_address(ROUTES.read_text()))
+        return Addresses(machine_address, machine_address)
 
     async def _has_other_addresses(self, spec: ContainerSpec) -> bool:
         """True if the container was made with other addresses than it is to have now."""
-        made = await self._runtime.state(spec.id)
-        return made.labels.get(addresses.LABEL) != spec.labels[addresses.LABEL]
+        container = await self._runtime.state(spec.id)
+        return container.labels.get(addresses.LABEL) != spec.labels[addresses.LABEL]
 
     def _wait_for_image(self, key: ReplicaKey, planned: Planned, image: ImageRequest) -> bool:
         """Notes why the image is not here or not allowed, if that is known. Returns False: the container waits."""
@@ -296,7 +297,7 @@ class Executor:
         return False
 
     async def _is_disk_full(self, plan: InstancePlan, error: VeilError | OSError) -> bool:
-        """What a full disk breaks does not always say so: runc cannot write its state, and says nothing more."""
+        """True if a full disk is the likely cause of ``error``. runc, for one, only says that it cannot write its state."""
         if not isinstance(error, ContainerFailed) or (not plan.own and self._volumes.guests.share() is not None):
             return False
         try:
@@ -305,7 +306,7 @@ class Executor:
             return False
         return disk.total_bytes - disk.used_bytes < DISK_NEEDED_BYTES
 
-    async def _volumes_ready(self, key: ReplicaKey, plan: InstancePlan, container: str) -> bool:
+    async def _prepare_volumes(self, key: ReplicaKey, plan: InstancePlan, container: str) -> bool:
         has_run = any(self.history(key, planned.name).started for planned in plan.everything)
         try:
             await asyncio.to_thread(self._volumes.prepare, key.text, plan.volumes, plan.memory_bytes, has_run=has_run)
@@ -314,12 +315,18 @@ class Executor:
             return False
         return True
 
-    async def _network_ready(self, key: ReplicaKey, network: Network, action: Action) -> bool:
-        """True if the network is as far as the action needs it: a creation runs nothing of the image, and needs no rules."""
+    async def _prepare_network(self, key: ReplicaKey, network: Network, action: Action) -> bool:
+        """Prepares the network as far as the action needs it, and returns False if that fails.
+
+        A creation runs nothing of the image, so it needs no firewall rules yet.
+        """
         if self._networks is None:
             return True
         try:
-            await (self._networks.attach if action.verb is Verb.CREATE else self._networks.prepare)(network)
+            if action.verb is Verb.CREATE:
+                await self._networks.attach(network)
+            else:
+                await self._networks.prepare(network)
         except (Conflict, ContainerFailed, NotFound) as error:
             log.warning("%s: network: %s", key.text, error.message)
             reason = PORT_TAKEN if isinstance(error, Conflict) else NETWORK_UNAVAILABLE
@@ -329,7 +336,7 @@ class Executor:
             await self._networks.keep_files_in(folder.path, network)
         return True
 
-    async def _make(self, key: ReplicaKey, planned: Planned) -> bool:
+    async def _create_with_gpus(self, key: ReplicaKey, planned: Planned) -> bool:
         if planned.gpus is None:
             await self._create(key, planned.spec)
             return True
@@ -364,7 +371,7 @@ class Executor:
             await asyncio.to_thread(self._logs.put_aside, key.text, action.container)
 
     def began_s(self, key: ReplicaKey) -> float:
-        """Returns since when an Instance's deadline counts: from the first call on, over restarts of the node."""
+        """Returns when the Instance's deadline began to count: at the first call, which is remembered across node restarts."""
         row = self._restarts.get(key.text, WHOLE)
         if not row.last_s:
             row = RestartRow(last_s=self._clock.now_s())
@@ -372,9 +379,9 @@ class Executor:
         return row.last_s
 
     def forget_runs(self, key: ReplicaKey, plan: InstancePlan) -> None:
-        """Forgets what has run of an Instance.
+        """Forgets the history of an Instance's containers, except for the count of tries where the plan limits them.
 
-        Where tries are counted this was one, unless its podFailurePolicy says otherwise.
+        The present run counts as one try, unless the podFailurePolicy forgives failures of the node.
         """
         tried = 0 if forgives_nodes(plan.failure_rules) else 1
         counts = {planned.name: self.history(key, planned.name).count + tried for planned in plan.everything}

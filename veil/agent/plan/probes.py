@@ -84,7 +84,7 @@ class Probe:
 
 
 class StopCause(Protocol):
-    """What a container is stopped for: a probe, or what it should have done at its start."""
+    """Names what a container is stopped for: a failed probe, or a failed ``postStart`` hook."""
 
     @property
     def words(self) -> str: ...
@@ -147,15 +147,15 @@ def port_names(container: Mapping[str, Any]) -> dict[str, Any]:
     return {str(port["name"]): port["containerPort"] for port in container.get("ports") or () if port.get("name")}
 
 
-def _probe(given: Mapping[str, Any], ports: Mapping[str, Any]) -> Probe:
-    grace_s = given.get("terminationGracePeriodSeconds")
+def _probe(fields: Mapping[str, Any], ports: Mapping[str, Any]) -> Probe:
+    grace_s = fields.get("terminationGracePeriodSeconds")
     return Probe(
-        action=action_of(given, ports),
-        initial_delay_s=_whole(given.get("initialDelaySeconds", 0), 0),
-        period_s=_whole(given.get("periodSeconds", PERIOD_DEFAULT_S), 1),
-        timeout_s=_whole(given.get("timeoutSeconds", TIMEOUT_DEFAULT_S), 1),
-        successes=_whole(given.get("successThreshold", SUCCESSES_DEFAULT), 1),
-        failures=_whole(given.get("failureThreshold", FAILURES_DEFAULT), 1),
+        action=action_of(fields, ports),
+        initial_delay_s=_whole(fields.get("initialDelaySeconds", 0), 0),
+        period_s=_whole(fields.get("periodSeconds", PERIOD_DEFAULT_S), 1),
+        timeout_s=_whole(fields.get("timeoutSeconds", TIMEOUT_DEFAULT_S), 1),
+        successes=_whole(fields.get("successThreshold", SUCCESSES_DEFAULT), 1),
+        failures=_whole(fields.get("failureThreshold", FAILURES_DEFAULT), 1),
         grace_s=None if grace_s is None else _whole(grace_s, 1),
     )
 
@@ -165,24 +165,24 @@ def action_of(given: Mapping[str, Any], ports: Mapping[str, Any]) -> Action:
     if "exec" in given:
         return ExecAction(tuple(str(word) for word in given["exec"]["command"]))
     if "httpGet" in given:
-        asked = given["httpGet"]
-        headers = tuple((str(entry["name"]), str(entry["value"])) for entry in asked.get("httpHeaders") or ())
+        handler = given["httpGet"]
+        headers = tuple((str(entry["name"]), str(entry["value"])) for entry in handler.get("httpHeaders") or ())
         return HttpAction(
-            _port(asked, ports), str(asked.get("path", "/")), str(asked.get("scheme", "HTTP")), headers, _host(asked)
+            _port(handler, ports), str(handler.get("path", "/")), str(handler.get("scheme", "HTTP")), headers, _host(handler)
         )
     if "grpc" in given:
         return GrpcAction(_port(given["grpc"], {}), str(given["grpc"].get("service", "")))
     return TcpAction(_port(given["tcpSocket"], ports), _host(given["tcpSocket"]))
 
 
-def _host(asked: Mapping[str, Any]) -> str:
-    """A name is refused, because the node would resolve it outside the container's network."""
-    return str(IPv4Address(asked["host"])) if asked.get("host") else ""
+def _host(handler: Mapping[str, Any]) -> str:
+    """Returns the IPv4 address to probe, or nothing. A name is refused: the node would resolve it outside the container."""
+    return str(IPv4Address(handler["host"])) if handler.get("host") else ""
 
 
-def _port(asked: Mapping[str, Any], ports: Mapping[str, Any]) -> int:
+def _port(handler: Mapping[str, Any], ports: Mapping[str, Any]) -> int:
     """Returns a port by its number, or by the name that the container's ``ports`` give it."""
-    port = _whole(ports[asked["port"]] if isinstance(asked["port"], str) else asked["port"], 1)
+    port = _whole(ports[handler["port"]] if isinstance(handler["port"], str) else handler["port"], 1)
     if port > 65535:
         raise ValueError("port")
     return port

@@ -1,12 +1,15 @@
-"""`kubectl drain` asks by evictions that pods leave their node.
+"""Makes `kubectl drain` work: it answers the list of a node's pods, and the eviction of each.
 
-It lists the node's pods first, and calls the node drained where there are none. A node shows the pods of namespaces whose home
-node it is: to who asks for those on itself it names the others, too, and it sends away who wants to drain another node.
+kubectl first lists the node's pods, and calls the node drained if there are none. Normally a node shows only the pods of
+namespaces whose home node it is. To a client that lists the pods on this very node, it shows the others, too. It refuses the
+drain of another node.
 
-Then it asks for each pod again every five seconds while the answer is "too many requests", and takes "not found" for the end.
-Each time the node is told to go on with its drain (:class:`veil.node.draining.Draining`).
-All are told to wait until nothing is left there, also of what this node does not show: only then is it true that it is drained.
-They also wait for the machine's validator. `kubectl drain` gets a pod in its place, or on an empty node it would ask nothing.
+kubectl then repeats each eviction every five seconds while the answer is "too many requests", and stops at "not found". Each
+request advances the node's drain (:class:`veil.node.draining.Draining`). Every eviction waits until nothing is left on the node,
+including the replicas that it does not show, because only then is it drained.
+
+Evictions also wait for the machine's validator. The list has a pod that stands for it, or kubectl would send no eviction to an
+otherwise empty node.
 """
 
 import uuid
@@ -22,33 +25,33 @@ from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj
 
 ASKED_S = 15.0
-"""Who has not asked again for so long has given up."""
+"""A client that has not repeated an eviction for this long has given up."""
 
 COMMAND_HEADER, DRAIN = "Kubectl-Command", "kubectl drain"
-"""What kubectl says of itself since 1.22."""
+"""Since 1.22, kubectl names its command in this header."""
 
 VALIDATOR = {"namespace": "veil-system", "name": "validator"}
 
-_ON = "spec.nodeName="
+_NODE_SELECTOR = "spec.nodeName="
 
 
 class PodEvictions:
-    """Remembers which pod is to leave which node: it may be on another one when it is asked for again."""
+    """Answers evictions. It remembers each pod's node, because the pod may have moved when the client repeats the request."""
 
     def __init__(self, store: ObjectStore, drainer: Drainer, clock: Clock) -> None:
         self._store = store
         self._drainer = drainer
         self._clock = clock
         self._leaving: dict[tuple[str, str], tuple[str, float]] = {}
+        """For each pod's namespace and name: the node that it has to leave, and when the client last asked."""
 
-    def also_there(self, fields: str, command: str, shown: list[Obj], labels: str = "") -> list[Obj]:
-        """Returns the pods that are to leave this node with a drain, besides those ``shown``, for a client that selects by
-        ``fields``.
+    def unlisted_pods(self, fields: str, command: str, shown: list[Obj], labels: str = "") -> list[Obj]:
+        """Returns the pods that a drain would remove and that ``shown`` lacks, if ``fields`` selects the pods on this node.
 
-        Raises Forbidden for a drain of another node, whose pods are not known here, or of the pods with some ``labels``.
+        Raises Forbidden for a drain of another node, whose pods are not known here, or of only the pods with some ``labels``.
         """
-        node = fields.removeprefix(_ON)
-        if not fields.startswith(_ON) or "," in fields:
+        node = fields.removeprefix(_NODE_SELECTOR)
+        if not fields.startswith(_NODE_SELECTOR) or "," in fields:
             return []
         if node != self._drainer.name:
             if command == DRAIN:
@@ -64,8 +67,8 @@ class PodEvictions:
         if labels:
             return []
         leaving = self._drainer.leaving() + ([VALIDATOR] if command == DRAIN and self._drainer.validates else [])
-        known = {(one["metadata"]["namespace"], one["metadata"]["name"]) for one in shown}
-        return [_pod(one, node) for one in leaving if (one["namespace"], one["name"]) not in known]
+        listed = {(obj["metadata"]["namespace"], obj["metadata"]["name"]) for obj in shown}
+        return [_placeholder_pod(replica, node) for replica in leaving if (replica["namespace"], replica["name"]) not in listed]
 
     def ask(self, namespace: str, name: str, instance: Obj | None) -> None:
         """Answers one eviction, and goes on with the drain. ``instance`` is None for one that this node does not show.
@@ -74,12 +77,15 @@ class PodEvictions:
         for one that is not cordoned.
         """
         now_s, key = self._clock.monotonic_s(), (namespace, name)
-        self._leaving = {one: leaving for one, leaving in self._leaving.items() if now_s - leaving[1] < ASKED_S}
+        self._leaving = {pod_key: entry for pod_key, entry in self._leaving.items() if now_s - entry[1] < ASKED_S}
         if instance is None and key not in self._leaving:
-            if not any((one["namespace"], one["name"]) == key for one in (*self._drainer.leaving(), VALIDATOR)):
+            if not any((replica["namespace"], replica["name"]) == key for replica in (*self._drainer.leaving(), VALIDATOR)):
                 raise NotFound.of_object("pods", name)
             self._leaving[key] = self._drainer.name, now_s
-        node = self._leaving.get(key, (((instance or {}).get("status") or {}).get("node", ""), 0.0))[0]
+        if key in self._leaving:
+            node, _ = self._leaving[key]
+        else:
+            node = ((instance or {}).get("status") or {}).get("node", "")
         drain = self._drainer.drain(self._store.get("Node", "", node))
         left, validator = drain["left"], drain.get("validator")
         if validator and validator["state"] == "Withdrawing":
@@ -88,17 +94,21 @@ class PodEvictions:
             self._leaving.pop(key, None)
             raise Rejected(404, "NotFound", f'pods "{name}" not found on {node}', warnings=tuple(drain_warnings(node, drain)))
         self._leaving[key] = node, now_s
-        named = ", ".join(f"{one['namespace']}/{one['name']} ({one['reason'] or one['state']})" for one in left[:3])
+        named = ", ".join(f"{entry['namespace']}/{entry['name']} ({entry['reason'] or entry['state']})" for entry in left[:3])
         more = f" and {len(left) - 3} more" if len(left) > 3 else ""
         raise Rejected(429, "TooManyRequests", f"still on {node}: {named}{more}")
 
 
-def _pod(one: Obj, node: str) -> Obj:
-    """Of a replica that this node runs for others. It says who owns it: kubectl evicts no pods that nobody would make again."""
-    parsed = parse_instance_name(one["name"])
-    uid = str(uuid.uuid5(uuid.NAMESPACE_OID, f"{node}/{one['namespace']}/{one['name']}"))
-    workload = parsed.workload if parsed else one["name"]
+def _placeholder_pod(replica: Obj, node: str) -> Obj:
+    """Returns a pod for a replica that this node runs but does not show.
+
+    It names an owner, because kubectl refuses to evict a pod that no controller would create again.
+    """
+    namespace, name = replica["namespace"], replica["name"]
+    parsed = parse_instance_name(name)
+    uid = str(uuid.uuid5(uuid.NAMESPACE_OID, f"{node}/{namespace}/{name}"))
+    workload = parsed.workload if parsed else name
     owner = {"apiVersion": "veil.dev/v1alpha1", "kind": "Workload", "name": workload, "uid": uid, "controller": True}
-    metadata = {"name": one["name"], "namespace": one["namespace"], "uid": uid, "ownerReferences": [owner]}
+    metadata = {"name": name, "namespace": namespace, "uid": uid, "ownerReferences": [owner]}
     spec = {"workload": workload, "replica": parsed.replica if parsed else 0}
     return with_defaults(pod({"metadata": metadata, "spec": spec, "status": {"phase": "Running", "node": node}}, None))

@@ -1,7 +1,7 @@
-"""Monitoring reads a node in Prometheus' form: what its objects say as figures, and what the node counts.
+"""Serves a node's metrics in Prometheus' format: figures from its objects, and the node's own counters.
 
-Like every status, it reveals no capacity or demand, and no figure is given by member (:mod:`veil.monitoring.metrics`).
-What containers use is told of the operator's own Instances alone, wherever they run.
+Like a status, the metrics reveal no capacity or demand, and give no figure for a single member (:mod:`veil.monitoring.metrics`).
+They show the resource use of containers only for the operator's own Instances, wherever these run.
 """
 
 import asyncio
@@ -31,7 +31,7 @@ from veil.wire.peers.use import InstanceUse
 log = logging.getLogger(__name__)
 
 USE_WAIT_S = 6.0
-"""For members that say what Instances use there. Prometheus gives up after ten seconds."""
+"""How long a scrape waits for other members to report their Instances' use. Prometheus gives up after ten seconds."""
 
 _STATES = {"True": 1, "False": 0}
 
@@ -39,7 +39,7 @@ _STATES = {"True": 1, "False": 0}
 class Metrics(Collector):
     """Collects a node's metrics.
 
-    ``lacks`` returns what keeps the node from its work. ``pids``: the node's other processes, by name.
+    ``lacks`` returns the reasons why the node is not ready. ``pids`` returns the IDs of the node's other processes, by name.
     """
 
     def __init__(
@@ -60,7 +60,7 @@ class Metrics(Collector):
 
     async def read(self) -> bytes:
         """Asks what containers use, then returns :meth:`text`."""
-        own = [one for one in self._store.list("Instance") if self._use is not None and self._use.is_own(one)]
+        own = [instance for instance in self._store.list("Instance") if self._use is not None and self._use.is_own(instance)]
         used: Mapping[tuple[str, str], InstanceUse] = {}
         if own and self._use is not None:
             try:
@@ -96,9 +96,10 @@ class Metrics(Collector):
             status = _status(node)
             if status.get("phase") in MEMBER_STATUSES:
                 members[status.get("mesh") or "left"] += 1
-            found = {entry["type"]: entry["status"] for entry in status.get("conditions") or []}
-            for kind, value in found.items() if found.keys() - SEEN_BY_ALL else ():
-                if value in _STATES:
+            states = {entry["type"]: entry["status"] for entry in status.get("conditions") or []}
+            is_this_node = bool(states.keys() - SEEN_BY_ALL)
+            for kind, value in states.items():
+                if is_this_node and value in _STATES:
                     conditions.add_metric([node["metadata"]["name"], kind], _STATES[value])
         yield conditions
         silent = GaugeMetricFamily(
@@ -134,7 +135,7 @@ class Metrics(Collector):
         yield from (wanted, ready)
 
     def _containers(self) -> Iterator[Metric]:
-        """By cAdvisor's names, so that dashboards that are there read them."""
+        """Yields the containers' resource use under cAdvisor's names, so that existing dashboards can read it."""
         labels = ["namespace", "pod", "container"]
         cpu = CounterMetricFamily("container_cpu_usage_seconds", "Processor time of a container.", labels=labels)
         memory = GaugeMetricFamily("container_memory_working_set_bytes", "Memory of a container.", labels=labels)
@@ -142,10 +143,10 @@ class Metrics(Collector):
             "veil_instance_disk_bytes", "What an instance holds of the disk, with its data.", labels=["namespace", "instance"]
         )
         for (namespace, pod), use in sorted(self._used.items()):
-            for one in use.containers:
-                memory.add_metric([namespace, pod, one.name], one.memory_bytes)
-                if one.cpu_ms:
-                    cpu.add_metric([namespace, pod, one.name], one.cpu_ms / 1000)
+            for container in use.containers:
+                memory.add_metric([namespace, pod, container.name], container.memory_bytes)
+                if container.cpu_ms:
+                    cpu.add_metric([namespace, pod, container.name], container.cpu_ms / 1000)
             if use.disk_bytes is not None:
                 disk.add_metric([namespace, pod], use.disk_bytes)
         yield from (cpu, memory, disk)
@@ -161,7 +162,7 @@ class Metrics(Collector):
             for entry in status.get("conditions") or []:
                 if entry["type"] == "Ready" and entry["status"] in _STATES:
                     ready.add_metric(_names(source), _STATES[entry["status"]])
-            with contextlib.suppress(ValueError):  # another home node said it
+            with contextlib.suppress(ValueError):  # the time may be missing, or come malformed from another home node
                 synced.add_metric(_names(source), datetime.fromisoformat(status.get("lastSyncTime", "")).timestamp())
         yield from (ready, synced)
 

@@ -112,7 +112,7 @@ class ObjectRoutes:
         knows_all = not self._caller.controllers and not isinstance(self._caller, Guest) and self._caller.may(EVICTING)
         if target.kind.resource == PODS and not target.namespace and knows_all:
             command = request.headers.get(COMMAND_HEADER, "")
-            items += self._backend.evictions.also_there(
+            items += self._backend.evictions.unlisted_pods(
                 query.get("fieldSelector", ""), command, items, query.get("labelSelector", "")
             )
         items, metadata = page_of(items, query, version)

@@ -1,7 +1,7 @@
-"""Writes the volumes of a pod and the mounts of its containers.
+"""Builds the ``volumes`` of a Kubernetes pod, and the ``volumeMounts`` of its containers.
 
-Files come from the Instance's Secret. A kubelet cannot mount a single file inside of such a volume, so a container that asks for
-that gets a volume that has both.
+The files of ConfigMaps and Secrets all come from the Instance's own Secret. A kubelet cannot mount a single file inside such a
+volume. If a container asks for that, it gets one volume with the outer volume's files and the single file.
 """
 
 from collections.abc import Mapping, Sequence
@@ -17,16 +17,16 @@ from veil.pods.objects.secret_values import SecretValues
 from veil.types import Obj
 
 
-class _AskedMount(NamedTuple):
+class _RequestedMount(NamedTuple):
     volume: Volume
     path: PurePosixPath
-    part: tuple[str, ...]
+    sub_path: tuple[str, ...]
     """The steps of its subPath."""
     read_only: bool
 
     @property
     def is_one_file(self) -> bool:
-        return "/".join(self.part) in self.volume.files
+        return "/".join(self.sub_path) in self.volume.files
 
 
 class PodVolumes:
@@ -44,47 +44,53 @@ class PodVolumes:
 
     def mounts_of(self, container: Mapping[str, Any]) -> list[Obj]:
         """Returns a container's ``volumeMounts``, the outer before the inner. Raises KeyError, ValueError."""
-        asked = sorted(map(self._asked, container.get("volumeMounts") or ()), key=lambda mount: mount.path)
-        inside: dict[PurePosixPath, list[_AskedMount]] = {}
-        kept: list[_AskedMount] = []
-        for mount in asked:
-            outer = next((one for one in reversed(kept) if one.path in mount.path.parents), None)
+        requested = sorted(map(self._read_mount, container.get("volumeMounts") or ()), key=lambda mount: mount.path)
+        inner_files: dict[PurePosixPath, list[_RequestedMount]] = {}
+        mounts: list[_RequestedMount] = []
+        for mount in requested:
+            outer = next((earlier for earlier in reversed(mounts) if earlier.path in mount.path.parents), None)
             if outer is not None and outer.volume.files and mount.is_one_file:
-                inside.setdefault(outer.path, []).append(mount)
+                inner_files.setdefault(outer.path, []).append(mount)
             else:
-                kept.append(mount)
-        return [self._mount(mount, inside.get(mount.path, ())) for mount in kept]
+                mounts.append(mount)
+        return [self._mount(mount, inner_files.get(mount.path, ())) for mount in mounts]
 
-    def _asked(self, given: Mapping[str, Any]) -> _AskedMount:
-        volume = self._planned[str(given["name"])]
-        part = parts_of(str(given["subPath"])) if given.get("subPath") else ()
-        return _AskedMount(volume, PurePosixPath(given["mountPath"]), part, bool(given.get("readOnly")) or volume.read_only)
+    def _read_mount(self, fields: Mapping[str, Any]) -> _RequestedMount:
+        volume = self._planned[str(fields["name"])]
+        sub_path = parts_of(str(fields["subPath"])) if fields.get("subPath") else ()
+        return _RequestedMount(
+            volume, PurePosixPath(fields["mountPath"]), sub_path, bool(fields.get("readOnly")) or volume.read_only
+        )
 
-    def _mount(self, mount: _AskedMount, inner_files: Sequence[_AskedMount]) -> Obj:
-        volume, part = mount.volume, mount.part
+    def _mount(self, mount: _RequestedMount, inner_files: Sequence[_RequestedMount]) -> Obj:
+        volume, sub_path = mount.volume, mount.sub_path
         if volume.kind is VolumeKind.CLAIM:
             name = self._add(claim_name(volume), {"persistentVolumeClaim": {"claimName": claim_name(volume)}})
-            part = (DATA_FOLDER, *part)
+            sub_path = (DATA_FOLDER, *sub_path)
         elif volume.files:
             items = {path: self._item(volume, path) for path in volume.files}
             for inner in inner_files:
-                path = "/".join((*part, *inner.path.relative_to(mount.path).parts))
-                items[path] = self._item(inner.volume, "/".join(inner.part))
-            listed = [{"path": path, **item} for path, item in sorted(items.items())]
-            name = self._add(repr(listed), {"secret": {"secretName": self._values.name, "items": listed}})
+                path = "/".join((*sub_path, *inner.path.relative_to(mount.path).parts))
+                items[path] = self._item(inner.volume, "/".join(inner.sub_path))
+            item_list = [{"path": path, **item} for path, item in sorted(items.items())]
+            name = self._add(repr(item_list), {"secret": {"secretName": self._values.name, "items": item_list}})
         else:
             name = self._add((volume.name,), {"emptyDir": self._empty_dir(volume)})
         fields = {"name": name, "mountPath": str(mount.path), "readOnly": mount.read_only}
-        return fields | ({"subPath": "/".join(part)} if part else {})
+        return fields | ({"subPath": "/".join(sub_path)} if sub_path else {})
 
     def _item(self, volume: Volume, path: str) -> Obj:
         return {"key": self._values.add(volume.files[path]), "mode": volume.file_modes.get(path, volume.file_mode)}
 
     def _empty_dir(self, volume: Volume) -> Obj:
-        """A config or secret without files is one, too: a Secret's volume without items would have all of that Secret."""
+        """Returns the ``emptyDir`` for a volume.
+
+        A ConfigMap or Secret without files becomes one, too: a Secret's volume without ``items`` would show the whole Secret.
+        """
         if not volume.in_memory:
             return {"sizeLimit": format_bytes(volume.limit_bytes)} if volume.limit_bytes else {}
         return {"medium": "Memory", "sizeLimit": format_bytes(min(filter(None, (volume.limit_bytes, self._memory_bytes))))}
 
     def _add(self, identity: object, source: Obj) -> str:
+        """Adds a volume unless one with this ``identity`` exists, and returns its name."""
         return str(self._sources.setdefault(identity, {"name": f"volume-{len(self._sources)}", **source})["name"])
