@@ -29,16 +29,16 @@ GRACE_S = 3.0
 """How long restic has to remove its lock before it is killed."""
 RETRIES_MAX = 20
 """How many requests may fail while restic gets no further."""
-OPENINGS_MAX = 3
-"""How many of them may be the first request. restic waits twice as long after each, and a person may be waiting too."""
+FIRST_REQUEST_RETRIES_MAX = 3
+"""About how often restic's first request may fail. restic doubles its pause each time, and a person may be waiting."""
 PROGRESS_BYTES = 1 << 16
 """How much restic has to read, from the disk or the server, to count as getting further."""
 LINE_MAX_BYTES = 8 << 20
 """The list of snapshots is one line, of some 400 bytes for each."""
 COMPLAINTS_MAX = 1000
 """How many lines of standard error are kept, the first ones and the last."""
-COMPLAINT_MAX = 16384
-"""How long each may be: some paths."""
+COMPLAINT_MAX_CHARS = 16384
+"""How long each of these lines may be. That is enough for a few paths."""
 
 
 @dataclass(slots=True)
@@ -51,7 +51,7 @@ class ResticOutcome:
 
 
 class ResticProcess:
-    """One run. ``line`` gets each line of standard output, and ``watch`` runs in a thread every WATCH_PERIOD_S.
+    """Runs restic once. ``line`` gets each line of standard output, and ``watch`` runs in a thread every WATCH_PERIOD_S.
 
     Both stop the run by raising BackupFailed.
     """
@@ -68,7 +68,10 @@ class ResticProcess:
         self._given_up = False
 
     async def run(self, plan: dict[str, Any]) -> ResticOutcome:
-        """Returns when restic and all that it started have ended, also if it raises. ``plan``: :mod:`veil.confinement.jail`."""
+        """Runs ``plan`` in the jail (:mod:`veil.confinement.jail`).
+
+        It returns, or raises, only after restic and all that it started have ended.
+        """
         ours, theirs = socket.socketpair()
         async with contextlib.AsyncExitStack() as stack:
             stack.enter_context(ours)
@@ -96,25 +99,31 @@ class ResticProcess:
 
     async def _follow(self, child: asyncio.subprocess.Process) -> None:
         """Returns when restic has ended or is given up."""
-        reading = asyncio.gather(_lines(child.stdout, self._line), _lines(child.stderr, self._complained), child.wait())
+        reading = asyncio.gather(
+            _read_lines(child.stdout, self._line), _read_lines(child.stderr, self._note_complaint), child.wait()
+        )
         watching = asyncio.ensure_future(self._keep_watch(child.pid))
         both: list[asyncio.Future[Any]] = [reading, watching]
         try:
             done, _ = await asyncio.wait(both, return_when=asyncio.FIRST_COMPLETED)
-            for one in done:
-                one.result()
+            for task in done:
+                task.result()
         finally:
             await cancel_and_wait(*both)
 
-    def _complained(self, printed: bytes) -> None:
-        line, lines = printed.decode(errors="replace").rstrip()[:COMPLAINT_MAX], self._outcome.complaints
+    def _note_complaint(self, printed: bytes) -> None:
+        """Keeps a line of standard error, and counts it towards RETRIES_MAX if it reports a retry."""
+        line, lines = printed.decode(errors="replace").rstrip()[:COMPLAINT_MAX_CHARS], self._outcome.complaints
         if len(lines) >= COMPLAINTS_MAX:
             self._outcome.cut = True
             lines.pop()
         lines.append(line)
-        self._retries += RETRIES_MAX if is_hopeless(line) else RETRYING in line
-        if RETRYING in line and line.startswith("Stat(<config/"):
-            self._retries += RETRIES_MAX // OPENINGS_MAX
+        if is_hopeless(line):
+            self._retries += RETRIES_MAX
+        elif RETRYING in line:
+            self._retries += 1
+        if RETRYING in line and line.startswith("Stat(<config/"):  # restic's first request
+            self._retries += RETRIES_MAX // FIRST_REQUEST_RETRIES_MAX
 
     async def _keep_watch(self, pid: int) -> None:
         clock = asyncio.get_running_loop().time
@@ -130,13 +139,14 @@ class ResticProcess:
                 return
             if (now_bytes := await asyncio.to_thread(_read_bytes, pid)) >= read_bytes + PROGRESS_BYTES:
                 read_bytes, since_s = now_bytes, clock()
-                self._retries = self._retries if self._retries >= RETRIES_MAX else 0
+                if self._retries < RETRIES_MAX:  # the limit may have been reached during the await
+                    self._retries = 0
             elif clock() - since_s > self._stall_s:
                 raise BackupFailed(BackupReason.UNREACHABLE, f"the repository has not answered for {self._stall_s:.0f} s")
 
 
 def _hand_over(to_jail: socket.socket, plan: dict[str, Any]) -> list[int]:
-    """Returns the listening socket, if the plan asks for one and the jail got so far. Blocks."""
+    """Sends the plan to the jail. Returns its listening socket, if the plan asks for one and the jail got so far. Blocks."""
     try:
         to_jail.sendall(json.dumps(plan).encode() + b"\n")
         return socket.recv_fds(to_jail, 1, 1)[1]
@@ -144,7 +154,7 @@ def _hand_over(to_jail: socket.socket, plan: dict[str, Any]) -> list[int]:
         return []
 
 
-async def _lines(stream: asyncio.StreamReader | None, take: Callable[[bytes], object]) -> None:
+async def _read_lines(stream: asyncio.StreamReader | None, take: Callable[[bytes], object]) -> None:
     assert stream is not None
     while True:
         try:
@@ -158,18 +168,18 @@ async def _lines(stream: asyncio.StreamReader | None, take: Callable[[bytes], ob
 
 def _read_bytes(pid: int) -> int:
     try:
-        return sum(one.io_counters().read_chars for one in psutil.Process(pid).children())
+        return sum(child.io_counters().read_chars for child in psutil.Process(pid).children())
     except psutil.Error:
         return 0
 
 
 async def _end(child: asyncio.subprocess.Process) -> None:
     """Asks restic to end, then kills it, then its jail. A process that waits for a silent NFS server may outlast all three."""
-    for how in (signal.SIGINT, signal.SIGTERM, signal.SIGKILL):
+    for stop_signal in (signal.SIGINT, signal.SIGTERM, signal.SIGKILL):
         if child.returncode is not None:
             return
         with contextlib.suppress(ProcessLookupError):
-            child.send_signal(how)
+            child.send_signal(stop_signal)
         try:
             await asyncio.wait_for(child.wait(), GRACE_S)
         except TimeoutError:

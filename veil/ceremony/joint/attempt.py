@@ -1,7 +1,10 @@
-"""Names one attempt at a ceremony, and reads what its dealers sign.
+"""Identifies one attempt at a joint ceremony, and verifies what its dealers sign (docs/internals/joint-ceremony.md).
 
-An attempt is the dealers' hellos. Each hello has fresh commitments, so no attempt of an honest dealer has the name of another,
-and nothing that was signed for one counts in the next. Everything here is a function of public values.
+Each dealer begins with a *hello*, in which it commits to a secret *seed* for each run of key generation, and to a secret *coin*.
+The coins later pick the run that is kept. In each step a dealer signs one *header*, which names the headers of the step before.
+
+The attempt's name is the digest of all hellos. Each hello has fresh commitments, so no two attempts of an honest dealer have the
+same name, and nothing that was signed for one counts in the next.
 """
 
 from collections.abc import Mapping, Sequence
@@ -26,11 +29,13 @@ class SignedHeader:
     dealer: int
     step: CeremonyStep
     follows: bytes
+    """The digest of all dealers' headers of the step before."""
     says: tuple[bytes, ...]
+    """What the step asks for: digests of payloads, a coin, or seeds."""
     signed: Signed
 
     def same_as(self, other: "SignedHeader") -> bool:
-        """True for the same statement. A signer can make many signatures of one statement, so these never count."""
+        """True if both headers state the same. Signatures are not compared, because a signer can make many for one statement."""
         return self.signed.body == other.signed.body
 
 
@@ -58,19 +63,23 @@ class CeremonyAttempt:
         return range(len(self.hellos))
 
     def players_of(self, dealer: int) -> tuple[int, ...]:
-        """Returns the players of a run for which a dealer's headers speak: itself, or its two pairs."""
+        """Returns the parts that a dealer plays in a run: its own, or for a twin those of its two pairs."""
         return pairs_of(dealer) if self.terms.has_twins else (dealer,)
 
     def players_seeds(self, dealer: int, seed: bytes) -> dict[int, bytes]:
-        """Returns the seed of each of these players, given the dealer's own."""
+        """Returns the seed of each part in :meth:`players_of`, given the dealer's own seed."""
         if not self.terms.has_twins:
             return {dealer: seed}
-        keys = {pair: self.hellos[twin].seeds[0] for pair in pairs_of(dealer) for twin in twins_of(pair) if twin != dealer}
-        return {pair: _hashed("pair", self.name, pair, common_secret(seed, key)) for pair, key in keys.items()}
+        twins_keys = {}
+        for pair in pairs_of(dealer):
+            for twin in twins_of(pair):
+                if twin != dealer:
+                    twins_keys[pair] = self.hellos[twin].seeds[0]  # a twin's commitment is its public key
+        return {pair: _hash_for("pair", self.name, pair, common_secret(seed, key)) for pair, key in twins_keys.items()}
 
     def context(self, run: int) -> Digest:
         """Returns the name of a run. It covers all commitments, so no dealer can choose it after its seed."""
-        return _hashed("run", self.name, run)
+        return _hash_for("run", self.name, run)
 
     def read(self, signed: Signed) -> SignedHeader | None:
         """Returns the header, or None unless a dealer signed it for this attempt."""
@@ -92,15 +101,15 @@ class CeremonyAttempt:
 
     def is_coin(self, dealer: int, coin: bytes) -> bool:
         """True if the dealer committed to ``coin``."""
-        return len(coin) == SEED_BYTES and _hashed("coin", self.peers[dealer], coin) == self.hellos[dealer].coin
+        return len(coin) == SEED_BYTES and _hash_for("coin", self.peers[dealer], coin) == self.hellos[dealer].coin
 
     def kept(self, coins: Sequence[SignedHeader]) -> int:
-        """Returns the run that stays, given all headers of the step ``coin``.
+        """Returns the run whose keys are kept, given all dealers' headers of the step ``coin``.
 
-        They follow the transcript with the block's hash, which was fixed before the first honest coin was opened. The coins are
-        fixed by the hellos. So by the time that a dealer can compute this, it has nothing left to choose.
+        These headers follow the transcript, which includes the hash of a block that was fixed before the first honest coin was
+        opened. The hellos fix the coins. So by the time that a dealer can compute the result, it has nothing left to choose.
         """
-        drawn = _hashed("pick", coins[0].follows, [header.says[0] for header in coins])
+        drawn = _hash_for("pick", coins[0].follows, [header.says[0] for header in coins])
         return int.from_bytes(drawn) % self.terms.runs
 
 
@@ -109,13 +118,13 @@ def hello_of(peer: PeerId, secrets: DealerSeeds) -> DealerHello:
     return DealerHello(
         terms=secrets.terms,
         seeds=tuple(_commitment(secrets.terms, peer, run, seed) for run, seed in enumerate(secrets.seeds)),
-        coin=_hashed("coin", peer, secrets.coin),
+        coin=_hash_for("coin", peer, secrets.coin),
     )
 
 
 def digest_of_step(headers: Sequence[SignedHeader]) -> Digest:
     """Returns what each header of the next step follows, given all dealers' headers in order."""
-    return _hashed("step", [header.signed.body for header in headers])
+    return _hash_for("step", [header.signed.body for header in headers])
 
 
 def digests_of(messages: Mapping[int, bytes], dealers: range) -> tuple[bytes, ...]:
@@ -124,9 +133,13 @@ def digests_of(messages: Mapping[int, bytes], dealers: range) -> tuple[bytes, ..
 
 
 def _commitment(terms: CeremonyTerms, peer: PeerId, run: int, seed: bytes) -> bytes:
-    """A twin that copies another's key knows neither of its pairs' seeds, and fails in the first step."""
-    return pairing_key(seed) if terms.has_twins else _hashed("seed", peer, run, seed)
+    """Returns a dealer's commitment to a seed: a hash, or for a twin the seed's public key.
+
+    That key does not name its dealer. But a twin that copies another's key knows neither of its pairs' seeds, and fails in the
+    first step.
+    """
+    return pairing_key(seed) if terms.has_twins else _hash_for("seed", peer, run, seed)
 
 
-def _hashed(purpose: str, *values: object) -> Digest:
+def _hash_for(purpose: str, *values: object) -> Digest:
     return sha256(canonical([f"veil/joint-ceremony.1/{purpose}", *values]))

@@ -17,24 +17,25 @@ _PAGE = "see docs/concepts/your-machine.md"
 def findings(settings: NodeSettings) -> Iterator[CheckResult]:
     """Yields a check for each runtime class that the node offers."""
     if settings.runtime != "containerd":
-        shown = f"with the runtime {settings.runtime}, guests read their machine's memory, load and disk"
-        yield CheckResult(CHECK, Level.WARN, shown, f"lend from a node with containerd to hide them: {_PAGE}")
+        message = f"with the runtime {settings.runtime}, guests read their machine's memory, load and disk"
+        yield CheckResult(CHECK, Level.WARN, message, f"lend from a node with containerd to hide them: {_PAGE}")
         return
-    offered = dropwhile(lambda named: settings.runtime_least not in ("", named[0]), settings.runtimes or [(RUNC, "")])
-    for name, runs in offered:
+    # The classes are listed from the weakest on, and the node offers none before ``runtime_least``.
+    offered = dropwhile(lambda entry: settings.runtime_least not in ("", entry[0]), settings.runtimes or [(RUNC, "")])
+    for name, program in offered:
         check = CHECK if name == RUNC else f"{CHECK} in {name}"
-        if runs not in ("", RUNC_SHIM):
-            yield CheckResult(check, Level.WARN, _shown_by(runs), f"offer only runc if that matters: {_PAGE}")
+        if program not in ("", RUNC_SHIM):
+            yield CheckResult(check, Level.WARN, _what_guests_see(program), f"offer only runc if that matters: {_PAGE}")
         elif reason := why_unanswered():
-            shown = f"guests read this machine's memory and load: {reason}"
-            yield CheckResult(check, Level.WARN, shown, "change that, then restart the node; it applies to new containers")
+            message = f"guests read this machine's memory and load: {reason}"
+            yield CheckResult(check, Level.WARN, message, "change that, then restart the node; it applies to new containers")
         else:
             yield CheckResult(check, Level.OK, "new containers of guests read their own memory and load")
 
 
-def _shown_by(runs: str) -> str:
-    if "runsc" in Path(runs).name:
+def _what_guests_see(program: str) -> str:
+    if "runsc" in Path(program).name:
         return "gVisor can show guests this machine's processors, the size of its memory, and the disk below their files"
-    if runs.startswith("/"):
+    if program.startswith("/"):
         return "guests read this machine's memory and load by sysinfo(2), which Veil answers only under runc"
     return "its shim decides what guests read, and `df` can show them this machine's disk"

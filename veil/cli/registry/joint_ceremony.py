@@ -51,7 +51,7 @@ class JointOptions:
 
 async def deal_jointly(plan: KeyPlan, options: JointOptions, directory: Path) -> tuple[Dealt, Path]:
     """Begins or resumes the ceremony, and returns what it made and where that is."""
-    async with _site(directory, options.patience_s, needs_blocks=True) as (site, projection, post, blocks):
+    async with _open_site(directory, options.patience_s, needs_blocks=True) as (site, projection, post, blocks):
         members, unfinished = projection.members(), unfinished_epoch(site.directory)
         dealers = chosen_dealers(options.dealers, members, site.identity.peer_id)
         if unfinished is None:  # a member that is away meanwhile does not stop a ceremony; `veil key publish` checks again
@@ -59,11 +59,10 @@ async def deal_jointly(plan: KeyPlan, options: JointOptions, directory: Path) ->
         committee = read_committee(options.committee, site.cluster, members)
         if unfinished is None:
             check_committee_has_circuits(directory, members, committee.peers)
-        epoch = (
-            unfinished
-            if unfinished is not None and options.epoch in (None, unfinished)
-            else next_number(projection, options.epoch)
-        )
+        if unfinished is not None and options.epoch in (None, unfinished):
+            epoch = unfinished
+        else:
+            epoch = next_number(projection, options.epoch)
         await post.check()
         await blocks.check()
         names = {peer: row.name for peer, row in dealers.items()}
@@ -73,7 +72,7 @@ async def deal_jointly(plan: KeyPlan, options: JointOptions, directory: Path) ->
         if begins_twins and (older := too_old_for_twins(directory, projection)):
             site.progress.note(f"the dealers cannot be twins while these nodes run an older version: {', '.join(older)}")
             request = replace(request, all_read_twins=False)
-        _introduce(site, dealers, runs_of(request, site.directory))
+        _print_dealers(site, dealers, runs_of(request, site.directory))
         out = options.out or Path.cwd() / f"epoch-{epoch}"
         dealt = await hold_jointly(request, site, out=out)
         consent_as_dealer(dealt.epoch, projection, directory)
@@ -82,12 +81,12 @@ async def deal_jointly(plan: KeyPlan, options: JointOptions, directory: Path) ->
 
 async def give_up_unfinished(directory: Path) -> Epoch | None:
     """Ends this dealer's unfinished ceremony, and returns its epoch; None if there was none."""
-    async with _site(directory, PATIENCE_S) as (site, *_):
+    async with _open_site(directory, PATIENCE_S) as (site, *_):
         return await give_up(site)
 
 
 @asynccontextmanager
-async def _site(
+async def _open_site(
     directory: Path, patience_s: float, *, needs_blocks: bool = False
 ) -> AsyncIterator[tuple[DealerSite, Projection, NodePost, LaterBlocks]]:
     child.harden()  # before any seed is read
@@ -96,7 +95,7 @@ async def _site(
     async with registry_read(directory, None) as (chain, projection):
         if needs_blocks:
             await chain.sender.require_blocks()
-        blocks = _blocks(chain, _level(projection, directory), progress, directory)
+        blocks = _blocks(chain, _finality(projection, directory), progress, directory)
         site = DealerSite(
             identity=Identity.load(directory / "peer.key"),
             cluster=chain.cluster,
@@ -112,7 +111,7 @@ async def _site(
             post.close()
 
 
-def _level(projection: Projection, directory: Path) -> Finality:
+def _finality(projection: Projection, directory: Path) -> Finality:
     """Returns how final the node wants a block: as the cluster's policy says, else as its settings do."""
     return Finality(read_policy(projection.policy()).finality or load_settings(directory).finality)
 
@@ -123,8 +122,8 @@ def _blocks(chain: RegistryChain, level: Finality, progress: Steps, directory: P
     return LaterBlocks(chain.endpoints, level, send_empty=send_empty, note=progress.note, wake=partial(ask_for_block, directory))
 
 
-def _introduce(site: DealerSite, dealers: Mapping[PeerId, NodeRow], runs: int) -> None:
-    """Nodes choose their own names, so the operator also sees whose they are."""
+def _print_dealers(site: DealerSite, dealers: Mapping[PeerId, NodeRow], runs: int) -> None:
+    """Prints the dealers and a cheat's chance. Nodes choose their own names, so each is shown with its organisation."""
     for peer, row in sorted(dealers.items()):
         site.progress.note(f"dealer {row.name}: {peer_id_text(peer)}, organisation {row.organisation}")
     if runs == TWIN_RUNS:

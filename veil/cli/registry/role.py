@@ -47,14 +47,14 @@ def list_(output: str, directory: Path) -> None:
         from veil.chain.governance.upgrades import role_admin, role_holders
 
         async with registry(directory, None) as chain:
-            held = await role_holders(chain)
-            return {name: {"holders": held[name], "admin": await role_admin(chain, name)} for name in sorted(held)}
+            holders = await role_holders(chain)
+            return {name: {"holders": holders[name], "admin": await role_admin(chain, name)} for name in sorted(holders)}
 
-    found = asyncio.run(read())
+    roles = asyncio.run(read())
     if output == "json":
-        click.echo(json.dumps(found, indent=2))
+        click.echo(json.dumps(roles, indent=2))
         return
-    print_fields({f"{name} (by {entry['admin']})": entry["holders"] for name, entry in found.items()})
+    print_fields({f"{name} (by {entry['admin']})": entry["holders"] for name, entry in roles.items()})
 
 
 @role.command(short_help="give a role to an account")

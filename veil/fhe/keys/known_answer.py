@@ -1,6 +1,8 @@
 """Runs a known-answer test on a new key epoch, so that a ceremony publishes no epoch that does not work.
 
-The question's encryption is the epoch's *known input*. An evaluator is used only if it gives the same result.
+The test is one fixed placement decision, the *question*: a minimal demand, and a table for each candidate
+(:mod:`veil.fhe.encoding`). Its encryption is the epoch's *known input*, and the result of evaluating that is the *known answer*.
+A member later uses its evaluator only if that computes the same result.
 """
 
 from veil.fhe import frames
@@ -20,26 +22,30 @@ DEADLINE_S = evaluator.START_DEADLINE_S + evaluator.EVALUATE_DEADLINE_S
 
 
 def known_question(encoding: Encoding, candidates: int) -> tuple[tuple[int, ...], list[Table]]:
-    """Returns the slots and tables whose encryption is an epoch's known input: candidates of all levels, the last without
-    room. One alone is best, so that no tie is broken."""
+    """Returns the question in the clear: the slots that the demand selects, and each candidate's table.
+
+    The candidates have rising levels, and the last has no room. Exactly one is best, so that no tie has to be broken.
+    """
     slots = encoding.slots(Figures(**dict.fromkeys(Figures.__slots__, 1)))
     tables = [encoding.padding() for _ in range(candidates)]
     for place, table in enumerate(tables[:-1]):
         table[list(slots)] = 0
-        table[slots[0]], table[slots[0] + FINER_SHIFT] = min(place, LEFT_OVER_LEVELS - 1), place % FINER_LEVELS
+        level_slot = slots[0]
+        table[level_slot] = min(place, LEFT_OVER_LEVELS - 1)
+        table[level_slot + FINER_SHIFT] = place % FINER_LEVELS
     return slots, tables
 
 
 def known_input(public: PublicKey, encoding: Encoding, candidates: int, seed: bytes = b"") -> bytes:
-    """Returns the encrypted question: the same bytes again for the same ``seed``, and without one a fresh encryption."""
+    """Returns the encrypted question. The same ``seed`` gives the same bytes; without one, the encryption is fresh."""
 
-    def encrypted(place: int, table: Table) -> bytes:
+    def encrypt(place: int, table: Table) -> bytes:
         return selection.encrypt_table(public, table, seed and seed + place.to_bytes(2, "big"))
 
     slots, tables = known_question(encoding, candidates)
-    is_table = encoding.demands == "pads"
-    demand = encrypted(0, selection.selecting(slots)) if is_table else selection.encrypt_demand(public, slots, seed)
-    return frames.pack([demand, *(encrypted(place, table) for place, table in enumerate(tables, 1))])
+    demand_is_table = encoding.demands == "pads"
+    demand = encrypt(0, selection.selecting(slots)) if demand_is_table else selection.encrypt_demand(public, slots, seed)
+    return frames.pack([demand, *(encrypt(place, table) for place, table in enumerate(tables, 1))])
 
 
 def right_bits(material: EpochMaterial) -> list[int]:
@@ -50,7 +56,7 @@ def right_bits(material: EpochMaterial) -> list[int]:
 
 
 async def known_answer(material: EpochMaterial) -> tuple[Digest, bytes]:
-    """Returns the digest of the known input's result, and that result: Concrete's, where that exists.
+    """Evaluates the known input in a child process, with Concrete if it is installed. Returns the result's digest and bytes.
 
     Raises FheUnavailable, DeadlineExceeded.
     """

@@ -1,4 +1,4 @@
-"""Renders what a HelmRelease of Flux names."""
+"""Renders the chart of a Flux HelmRelease with its values, and returns the objects."""
 
 import hashlib
 import json
@@ -35,9 +35,9 @@ def release_objects(obj: BuiltObject, spec: FluxReleaseSpec, inputs: FluxInputs,
     options = [] if spec.install.get("crds") == "Skip" else ["--include-crds"]
     options += ["--skip-schema-validation"] if (spec.install | spec.upgrade).get("disableSchemaValidation") else []
     release = ChartRelease(
-        values=_values(obj, spec, inputs),
+        values=_collect_values(obj, spec, inputs),
         chart=_chart(obj, spec, inputs),
-        name=spec.release_name or _shortened("-".join(filter(None, (spec.target_namespace, obj.name)))),
+        name=spec.release_name or _shorten_name("-".join(filter(None, (spec.target_namespace, obj.name)))),
         namespace=spec.target_namespace or inputs.namespace_of(obj),
         options=options,
     )
@@ -50,31 +50,32 @@ def release_objects(obj: BuiltObject, spec: FluxReleaseSpec, inputs: FluxInputs,
         )
     file = f"{obj.file}, chart's "
     inputs.warnings += release.warnings(file)
-    disabled = tuple(
+    disabled_suffixes = tuple(
         f"-{action}" for action, fields in (actions | {"delete": spec.uninstall}).items() if fields.get("disableHooks")
     )
 
     def render() -> list[BuiltObject]:
         objects = release.rendered(programs, file)
         for renderer in spec.post_renderers:
-            objects = post_rendered(
-                objects, {str(name): items for name, items in renderer.get("kustomize", {}).items()}, programs
-            )
-        return _without_events(objects, disabled) if disabled else objects
+            kustomization = {str(name): items for name, items in renderer.get("kustomize", {}).items()}
+            objects = post_rendered(objects, kustomization, programs)
+        return _drop_hook_events(objects, disabled_suffixes) if disabled_suffixes else objects
 
     return rendered_twice(render, release.chart.values()), release.revision(salt, spec.post_renderers)
 
 
-def _shortened(name: str) -> str:
+def _shorten_name(name: str) -> str:
+    """Returns a release's name that Helm accepts. A longer one is cut, and ends with a hash of the whole."""
     return name if len(name) <= NAME_MAX_CHARS else f"{name[:40]}-{hashlib.sha256(name.encode()).hexdigest()[:12]}"
 
 
-def _without_events(objects: list[BuiltObject], endings: tuple[str, ...]) -> list[BuiltObject]:
+def _drop_hook_events(objects: list[BuiltObject], suffixes: tuple[str, ...]) -> list[BuiltObject]:
+    """Removes the events with these ``suffixes``, such as ``-install``, from Helm's hooks. A hook without events is dropped."""
     path, kept = ("metadata", "annotations", HELM_HOOK), []
     for obj in objects:
         events = values_in(dig(obj.value, list(path)))
-        if rest := [event for event in events if not event.endswith(endings)]:
-            kept.append(obj.put(path, ",".join(rest), obj.begins))
+        if remaining := [event for event in events if not event.endswith(suffixes)]:
+            kept.append(obj.put(path, ",".join(remaining), obj.begins))
         elif not events:
             kept.append(obj)
     return kept
@@ -96,6 +97,7 @@ def _chart(obj: BuiltObject, spec: FluxReleaseSpec, inputs: FluxInputs) -> Chart
 
 
 def _named_chart(obj: BuiltObject, spec: FluxChartSpec, inputs: FluxInputs) -> ChartFiles:
+    """Returns the chart that ``spec`` names. Its ``valuesFiles``, if there are any, replace the chart's values.yaml."""
     servers = inputs.renderer.servers
     inputs.note_interval(spec.interval)
     if spec.source_ref.kind == "HelmRepository":
@@ -115,8 +117,8 @@ def _named_chart(obj: BuiltObject, spec: FluxChartSpec, inputs: FluxInputs) -> C
     return chart if values is None else chart | {"values.yaml": json.dumps(values, ensure_ascii=False).encode()}
 
 
-def _values(obj: BuiltObject, spec: FluxReleaseSpec, inputs: FluxInputs) -> Obj:
-    """Later entries of valuesFrom win, then spec.values, and an entry with a targetPath wins over all."""
+def _collect_values(obj: BuiltObject, spec: FluxReleaseSpec, inputs: FluxInputs) -> Obj:
+    """Returns the release's values. Later entries of valuesFrom win, then spec.values; one with a targetPath beats all."""
     values: Obj = {}
     targeted = []
     for ref in spec.values_from:
@@ -130,26 +132,32 @@ def _values(obj: BuiltObject, spec: FluxReleaseSpec, inputs: FluxInputs) -> Obj:
             values = merged_values(values, parsed_values(texts[ref.values_key].encode(), f"{ref.kind} {ref.name}"))
     values = merged_values(values, spec.values)
     for path, text in targeted:
-        values = _with_value(values, re.findall(r"\[\d{1,3}\]|(?:\\.|[^.\[])+", path), _typed(text))
+        values = _with_value(values, re.findall(r"\[\d{1,3}\]|(?:\\.|[^.\[])+", path), _parse_set_value(text))
     return values
 
 
 def _with_value(tree: Any, steps: list[str], value: object) -> Any:
-    """Does what `helm --set` does. That option would show a password in the machine's list of processes."""
+    """Returns ``tree`` with ``value`` at the path ``steps``, whose items are keys or indexes such as ``[0]``.
+
+    It does the work of `helm --set`, because that option would show a password in the machine's list of processes.
+    """
     if not steps:
         return value
     if steps[0].startswith("["):
-        index, items = int(steps[0][1:-1]), list(tree) if isinstance(tree, list) else []
+        index = int(steps[0][1:-1])
+        items = list(tree) if isinstance(tree, list) else []
         items += [None] * (index + 1 - len(items))
         items[index] = _with_value(items[index], steps[1:], value)
         return items
-    name, fields = re.sub(r"\\(.)", r"\1", steps[0]), tree if isinstance(tree, dict) else {}
+    name = re.sub(r"\\(.)", r"\1", steps[0])
+    fields = tree if isinstance(tree, dict) else {}
     return fields | {name: _with_value(fields.get(name), steps[1:], value)}
 
 
-def _typed(text: str) -> object:
+def _parse_set_value(text: str) -> object:
+    """Returns the value that a text stands for: a quoted string, a list in braces, a boolean, null, an integer, or the text."""
     if len(text) > 1 and text[0] == text[-1] and text[0] in "'\"":
         return text[1:-1]
     if re.fullmatch(r'\{[^{}"]*\}', text):
-        return [_typed(item) for item in text[1:-1].split(",")]
+        return [_parse_set_value(item) for item in text[1:-1].split(",")]
     return json.loads(text.lower()) if re.fullmatch(r"true|false|null|0|-?[1-9][0-9]{0,17}", text.lower()) else text

@@ -92,7 +92,7 @@ class BlockWatch:
                 self._has_asked = self._has_asked or await self._comet.broadcast(block_request(head.number))
             self._wait = self._wait or BlockWait(now_s)
             has_quorum = len(self._validators - missing) >= quorum(len(self._validators))
-            is_stopped |= self._wait.is_in_vain(voting, now_s, has_quorum=has_quorum)
+            is_stopped |= self._wait.has_timed_out(voting, now_s, has_quorum=has_quorum)
         self._store(ChainVerdict(service_release(), head.number if is_stopped else None, cut_off))
 
     def _store(self, verdict: ChainVerdict) -> None:

@@ -40,7 +40,7 @@ def service_release() -> str:
 
 
 def read_verdict(path: Path) -> ChainVerdict | None:
-    """Returns None beside the service of release 0.8.0, which writes none."""
+    """Returns the service's verdict; None if there is none to read, as with the service of release 0.8.0."""
     try:
         return msgspec.json.decode(path.read_bytes(), type=ChainVerdict)
     except (FileNotFoundError, msgspec.DecodeError):
@@ -55,7 +55,8 @@ class BlockWait:
         self._waited_s = self._voted_s = 0.0
         self._votes: object = {}
 
-    def is_in_vain(self, voting: VotingState, now_s: float, *, has_quorum: bool) -> bool:
+    def has_timed_out(self, voting: VotingState, now_s: float, *, has_quorum: bool) -> bool:
+        """Counts the time since the last call, and returns True if the block, or the next vote, is overdue."""
         self._waited_s += min(now_s - self._looked_s, STEP_MAX_S)
         self._looked_s = now_s
         if voting.votes != self._votes:

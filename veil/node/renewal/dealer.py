@@ -1,8 +1,8 @@
-"""Keeps this node's dealer running until its ceremony ends. It resumes an interrupted ceremony, and repeats no failed one.
+"""Keeps this node's dealer process running until the ceremony of a key renewal ends.
 
-An interrupted dealer resumes with the same seeds, which gives a cheat nothing. A node repeats no failed ceremony. If the plan
-changes midway, it finishes its checks and begins again, unless a run was picked and cannot be checked, or a dealer of runs is
-lost.
+An interrupted dealer is started again, and resumes with the same seeds, which gives a cheat nothing. A failed ceremony is never
+repeated. If the renewal's plan changes midway, the node finishes its checks and begins again, unless a run was picked and cannot
+be checked, or a dealer of a ceremony with several runs is lost.
 """
 
 import asyncio
@@ -37,7 +37,7 @@ class OwnDealer:
         self._machine = machine
         self._task: asyncio.Task[DealerOutcome] | None = None
         self._backoff = Backoff(PAUSE_FIRST_S, PAUSE_MAX_S)
-        self._again_s = 0.0
+        self._resume_at_s = 0.0
         self._progress = ""
 
     @property
@@ -45,7 +45,7 @@ class OwnDealer:
         return self._task is not None and not self._task.done()
 
     def advance(self, begun: BegunRenewal, statuses: CommitteeStatuses) -> ConditionVerdict:
-        """Does the next step of a ceremony that has neither ended nor stopped."""
+        """Starts the dealer, waits, or records its outcome, and returns the state to show. Call it while the ceremony is open."""
         if self._task is not None and self._task.done():
             task, self._task = self._task, None
             self._record_outcome(begun, task.result())
@@ -53,7 +53,7 @@ class OwnDealer:
             return verdicts.waits(absence)
         elif self._task is None and begun.starts >= STARTS_MAX:
             self._ledger.update(replace(begun, stopped=f"the ceremony was interrupted {STARTS_MAX} times. {self._progress}"))
-        elif self._task is None and self._member.clock.monotonic_s() < self._again_s:
+        elif self._task is None and self._member.clock.monotonic_s() < self._resume_at_s:
             return verdicts.waits(f"the ceremony resumes after a pause: {self._progress}")
         elif self._task is None:
             self._start(begun)
@@ -70,7 +70,7 @@ class OwnDealer:
     def hurry(self) -> None:
         """Ends the pause after an interruption."""
         self._backoff.worked()
-        self._again_s = 0.0
+        self._resume_at_s = 0.0
 
     def _start(self, begun: BegunRenewal) -> None:
         self._ledger.update(replace(begun, starts=begun.starts + 1))
@@ -88,7 +88,7 @@ class OwnDealer:
     def _record_outcome(self, begun: BegunRenewal, outcome: DealerOutcome) -> None:
         self._note_progress(outcome.message or "the keys are made")
         if outcome.kind == "interrupted":
-            self._again_s = self._member.clock.monotonic_s() + self._backoff.failed()
+            self._resume_at_s = self._member.clock.monotonic_s() + self._backoff.failed()
         else:
             self._ledger.update(replace(begun, made=outcome.digest, stopped=outcome.message))
 

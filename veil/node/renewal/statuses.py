@@ -1,4 +1,4 @@
-"""Asks a plan's members how far they are, and reads the answers."""
+"""Asks the committee of a planned key renewal how far each member is, and draws conclusions from the answers."""
 
 import asyncio
 from collections.abc import Callable, Iterable, Mapping
@@ -57,12 +57,15 @@ class CommitteeStatuses:
         return "; ".join(f"{name_in(self.projection, peer)} {self.absent[peer]}" for peer in peers if peer in self.absent)
 
     def lack(self, what: str, has: Callable[[bytes, RenewalStatus], bool]) -> str:
-        """Says which members are absent, or else which lack something; empty if none."""
+        """Returns a sentence on the absent members, or else on those for which ``has`` is False; empty if there are none.
+
+        ``what`` names the thing that they lack.
+        """
         names = ", ".join(name_in(self.projection, peer) for peer, status in self.heard.items() if not has(peer, status))
         return self.absence(self.plan.committee) or (names and f"waiting for {names}: {what}")
 
     def cause(self, active: KeyEpoch) -> str:
-        """Says why the keys are due; empty if they are not. A renewal that a member has begun outlasts its cause."""
+        """Returns why the keys have to be renewed; empty if they need not. A renewal that a member has begun is a cause, too."""
         if (self.plan.committee, self.plan.threshold) != (active.committee, active.threshold):
             return "the committee has changed"
         for peer, status in self.heard.items():
@@ -91,8 +94,10 @@ class CommitteeStatuses:
 
     def made(self) -> bytes:
         """Returns the digest of the epoch that all dealers have made; empty until they name the same."""
-        named = {self.heard[peer].made if peer in self.heard else b"" for peer in self.plan.dealers}
-        return made if len(made := named.pop()) == DIGEST_BYTES and not named else b""
+        digests = {self.heard[peer].made if peer in self.heard else b"" for peer in self.plan.dealers}
+        epoch_digest = digests.pop()
+        is_unanimous = not digests
+        return epoch_digest if is_unanimous and len(epoch_digest) == DIGEST_BYTES else b""
 
     def dealers_verdict(self) -> ConditionVerdict:
         """Returns the state of a node that does not deal, until the dealers have made the epoch."""
@@ -122,6 +127,5 @@ async def ask_committee(mesh: Mesh, projection: Projection, plan: RenewalPlan, o
 
     answers = dict(zip(plan.committee, await asyncio.gather(*(ask(PeerId(peer)) for peer in plan.committee)), strict=True))
     heard = {peer: answer for peer, answer in answers.items() if isinstance(answer, RenewalStatus)}
-    return CommitteeStatuses(
-        projection, plan, heard, {peer: answer for peer, answer in answers.items() if isinstance(answer, MemberAbsence)}
-    )
+    absent = {peer: answer for peer, answer in answers.items() if isinstance(answer, MemberAbsence)}
+    return CommitteeStatuses(projection, plan, heard, absent)
