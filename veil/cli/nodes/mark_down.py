@@ -101,7 +101,7 @@ async def _mark(
     from veil.errors import Forbidden
     from veil.identity import peer_id_text
 
-    found: dict[Address, bytes] = {}
+    by_signer: dict[Address, bytes] = {}
     for signature in signatures:
         signer = chain.mark_down_signer(peer, incarnation, signature) or contract_of(signature)
         if signer not in operators:
@@ -109,22 +109,22 @@ async def _mark(
                 f"0x{signature.hex()} is no signature of a member's operator for this",
                 hint="signatures expire when the node is marked or comes back: run this without --signature first",
             )
-        found[signer] = signature
+        by_signer[signer] = signature
     if not prints_call() and chain.operator in operators:
-        found[chain.operator] = await chain.sign_mark_down(peer, incarnation)
-    if not found:
+        by_signer[chain.operator] = await chain.sign_mark_down(peer, incarnation)
+    if not by_signer:
         raise Forbidden("no operator of a member signs", hint="name an operator's key with --keystore, or add --signature")
-    counted = {operators[signer]: signer for signer in found}  # the registry accepts one signer of each organisation
-    found = {signer: found[signer] for signer in counted.values()}
+    by_organisation = {operators[signer]: signer for signer in by_signer}  # the registry accepts one signer of each organisation
+    by_signer = {signer: by_signer[signer] for signer in by_organisation.values()}
     needed = await chain.down_signers()
-    if marked := len(found) >= needed:
-        await chain.mark_down(peer, incarnation, list(found.values()))
+    if marked := len(by_signer) >= needed:
+        await chain.mark_down(peer, incarnation, list(by_signer.values()))
     elif prints_call():
-        raise Forbidden(f"{len(found)} operators sign, {needed} must", hint="collect more signatures, without --print-call")
+        raise Forbidden(f"{len(by_signer)} operators sign, {needed} must", hint="collect more signatures, without --print-call")
     return {
         "peer": peer_id_text(peer),
         "marked": marked,
         "needed": needed,
-        "operators": sorted(found),
-        "signatures": ["0x" + signature.hex() for signature in found.values()],
+        "operators": sorted(by_signer),
+        "signatures": ["0x" + signature.hex() for signature in by_signer.values()],
     }

@@ -7,7 +7,7 @@ import click
 
 from veil.cli.connection import NodeConnection, namespace_option, selector_option
 from veil.cli.examples import examples
-from veil.cli.objects.batches import Deed, independent, several
+from veil.cli.objects.batches import BatchAction, independent_groups, run_batch
 from veil.cli.objects.manifests import at_its_line, given_objects, in_namespace, manifest_options, to_apply, with_effect
 from veil.cli.objects.public_views import print_public
 from veil.cli.older_nodes import as_known_to
@@ -137,12 +137,12 @@ def apply(
 
     placed = [one._replace(obj=in_namespace(one.obj, connection, namespace)) for one in given]
     spared = [in_namespace(one.obj, connection, namespace) for one in described]
-    several(
+    run_batch(
         connection,
-        independent(placed, lambda one: _turn_of(one.obj)),
+        independent_groups(placed, lambda one: _turn_of(one.obj)),
         lambda client, manifest: (manifest.written_as, *apply_one(client, manifest)),
         tell,
-        Deed(
+        BatchAction(
             "applying",
             "applied",
             _namer(placed),

@@ -20,48 +20,49 @@ if TYPE_CHECKING:
 AT_ONCE = 32
 """How many objects are on their way to the node at a time. Those of one moment share a transaction."""
 
-IN_VAIN_MAX = 2 * AT_ONCE
-"""After so many failures in a row, because a part is down, nothing more is begun. One transaction's objects fail together."""
+FAILURES_IN_A_ROW_MAX = 2 * AT_ONCE
+"""After this many Unavailable errors in a row, no further item is begun. One transaction's objects fail together."""
 
 LOOK_S = 0.5
-"""How often people are shown how many are done. An object that takes less shows nothing, which saves importing rich."""
+"""How often the progress is updated. An object that takes less time shows none, which saves importing rich."""
 
 T = TypeVar("T")
 R = TypeVar("R")
 
 
 @dataclass(frozen=True)
-class Deed(Generic[T]):
-    """Holds what is done with each item, in words: ``doing`` as in "applying", ``done`` as in "applied". ``name``: an item's.
-
-    ``again``: what people do about items of which a part was down. ``tries``: how often each of several is begun while a part
-    behind the node is slow or away.
-    """
+class BatchAction(Generic[T]):
+    """Describes a command's action on each item, for its messages and retries."""
 
     doing: str
+    """The verb as in "applying"."""
     done: str
+    """The verb as in "applied"."""
     name: Callable[[T], str]
+    """Returns an item's name."""
     again: str = "repeat the command"
+    """The hint for items that have failed."""
     tries: int = 1
+    """How often an item is begun while something behind the node is slow or away. An only item is begun once."""
 
 
 @dataclass(frozen=True, slots=True)
-class _Ended(Generic[R]):
+class _Outcome(Generic[R]):
     """Says how the work on one item ended. With neither a result nor an error, it was not begun."""
 
     result: R | None = None
     error: Exception | None = None
 
 
-def independent(items: Sequence[T], key: Callable[[T], tuple[str, str, str]]) -> Iterator[list[T]]:
-    """Yields ``items`` in groups that come one after the other: in a group nothing needs another of it, or is the same.
+def independent_groups(items: Sequence[T], key: Callable[[T], tuple[str, str, str]]) -> Iterator[list[T]]:
+    """Splits ``items`` into groups that run one after the other. No item needs another of its group, or names the same object.
 
-    Each group waits for blocks of its own. ``key``: kind, namespace and name of an item's object.
+    Each group waits for blocks of its own. ``key`` returns the kind, namespace and name of an item's object.
     """
     from veil.manifest.schemas import APPLIED_TOGETHER
 
     def turn(item: T) -> int:
-        """Of the kinds that the chain does not hold, only a binding needs another: its role."""
+        """Returns the stage of the item's kind. Of the kinds off the chain, only a binding needs another: its role."""
         if key(item)[0].endswith("RoleBinding"):
             return len(APPLIED_TOGETHER) + 1
         return next((turn for turn, kinds in enumerate(APPLIED_TOGETHER) if key(item)[0] in kinds), len(APPLIED_TOGETHER))
@@ -76,145 +77,148 @@ def independent(items: Sequence[T], key: Callable[[T], tuple[str, str, str]]) ->
         yield list(group.values())
 
 
-def several(
+def run_batch(
     connection: NodeConnection,
     groups: Iterable[Sequence[T]],
     work: "Callable[[BlockingClient, T], R]",
-    tell: Callable[[R], None],
-    deed: Deed[T],
+    report: Callable[[R], None],
+    action: BatchAction[T],
     *,
     needed: Callable[[T], bool] = lambda item: False,
 ) -> None:
-    """Does ``work`` on each item of each group, with a client; ``tell`` hears the results, in the order of the items.
+    """Runs ``work`` on each item of each group, and passes the results to ``report`` in the order of the items.
 
-    A failure keeps no other item back, unless a whole row of them fails because a part is down, or later groups need the item
-    (``needed``). An only item's error is raised as it is. Of several, each failure is printed, and what is raised names all items
-    that are not done. An interruption waits for no item: what has ended is reported.
+    A failure stops no other item, unless many in a row are Unavailable, or later groups depend on the item (``needed``). With one
+    item, its error is raised unchanged. With several, each failure is printed, and the raised error names all items that are not
+    done. An interruption reports the items that have ended, and waits for no others.
     """
     waiting = [list(group) for group in groups]
     count, done = sum(map(len, waiting)), 0
     failures: list[tuple[T, Exception]] = []
     left: list[T] = []
     while waiting:
-        group = _Group(connection, waiting.pop(0), work, deed)
-        group.run(tell, done, count)
+        group = _Group(connection, waiting.pop(0), work, action)
+        group.run(report, done, count)
         done += len(group.items)
         failures += group.failures
         left += group.left
-        if group.is_in_vain or any(needed(item) for item, _ in group.failures):
+        if group.has_given_up or any(needed(item) for item, _ in group.failures):
             left += [item for later in waiting for item in later]
             break
     if failures:
-        _raise(failures, left, count, deed)
+        _raise_failures(failures, left, count, action)
 
 
 class _Group(Generic[T, R]):
-    """Holds items of which none needs another. ``left``: those that were not begun."""
+    """Works on independent items in parallel threads. ``left`` collects the items that were not begun."""
 
     def __init__(
-        self, connection: NodeConnection, items: Sequence[T], work: "Callable[[BlockingClient, T], R]", deed: Deed[T]
+        self, connection: NodeConnection, items: Sequence[T], work: "Callable[[BlockingClient, T], R]", action: BatchAction[T]
     ) -> None:
         self.items = items
         self.failures: list[tuple[T, Exception]] = []
         self.left: list[T] = []
         self._connection = connection
         self._work = work
-        self._deed = deed
+        self._action = action
         self._waiting = deque(range(len(items)))
-        self._ends: list[SimpleQueue[_Ended[R]]] = [SimpleQueue() for _ in items]
+        self._outcomes: list[SimpleQueue[_Outcome[R]]] = [SimpleQueue() for _ in items]
         self._begun = Counter[int]()
-        self._in_vain = 0
+        self._failures_in_a_row = 0
         self._unknown: dict[int, Exception] = {}
         """The errors of tries that may still take effect. A later try that fails does not change that."""
 
     @property
-    def is_in_vain(self) -> bool:
-        return self._in_vain >= IN_VAIN_MAX
+    def has_given_up(self) -> bool:
+        return self._failures_in_a_row >= FAILURES_IN_A_ROW_MAX
 
-    def run(self, tell: Callable[[R], None], before: int, count: int) -> None:
+    def run(self, report: Callable[[R], None], before: int, count: int) -> None:
         """Works on the items. ``before``: how many of all ``count`` items ended before these."""
         for client in [self._connection.client() for _ in range(min(AT_ONCE, len(self.items)))]:
             threading.Thread(target=self._serve, args=(client,), daemon=True).start()
         reported = 0
         try:
             for item in self.items:
-                one = self._await(reported, before, count)
+                outcome = self._await(reported, before, count)
                 reported += 1
-                if one.error is not None:
-                    self.failures.append((item, one.error))
-                elif one.result is not None:
-                    tell(one.result)
+                if outcome.error is not None:
+                    self.failures.append((item, outcome.error))
+                elif outcome.result is not None:
+                    report(outcome.result)
                 else:
                     self.left.append(item)
         except KeyboardInterrupt:
             self._waiting.clear()
-            for end in self._ends[reported:]:
+            for queue in self._outcomes[reported:]:
                 with suppress(Empty):
-                    if (result := end.get_nowait().result) is not None:
-                        tell(result)
+                    if (result := queue.get_nowait().result) is not None:
+                        report(result)
             click.echo("the node goes on with the requests that it has received: `veil get` shows their outcome", err=True)
             raise
 
-    def _await(self, number: int, before: int, count: int) -> _Ended[R]:
+    def _await(self, number: int, before: int, count: int) -> _Outcome[R]:
         """Waits for an item, and returns how it ended; those before it are reported already."""
         with suppress(Empty):
-            return self._ends[number].get(timeout=LOOK_S)
-        about = f"{self._deed.doing} {self._deed.name(self.items[number])}"
+            return self._outcomes[number].get(timeout=LOOK_S)
+        about = f"{self._action.doing} {self._action.name(self.items[number])}"
         with progress(about) as show:
             while True:
-                ended = before + number + sum(not end.empty() for end in self._ends[number:])
-                show(f"{about} ({ended} of {count} {self._deed.done})" if count > 1 else about)
+                ended = before + number + sum(not queue.empty() for queue in self._outcomes[number:])
+                show(f"{about} ({ended} of {count} {self._action.done})" if count > 1 else about)
                 with suppress(Empty):
-                    return self._ends[number].get(timeout=LOOK_S)
+                    return self._outcomes[number].get(timeout=LOOK_S)
 
     def _serve(self, client: "BlockingClient") -> None:
         with client, suppress(IndexError):
             while True:
                 number = self._waiting.popleft()
-                if self.is_in_vain:
-                    self._ends[number].put(_Ended(error=self._unknown.get(number)))
+                if self.has_given_up:
+                    self._outcomes[number].put(_Outcome(error=self._unknown.get(number)))
                     continue
                 self._begun[number] += 1
                 try:
-                    ended = _Ended(result=self._work(client, self.items[number]))
-                except Exception as error:  # noqa: BLE001 - raised where the results are heard
-                    ended = _Ended(error=error)
-                if isinstance(ended.error, DeadlineExceeded):
-                    self._unknown[number] = ended.error
-                if self._is_worth_another_try(ended.error, self._begun[number]):
+                    outcome = _Outcome(result=self._work(client, self.items[number]))
+                except Exception as error:  # noqa: BLE001 - the main thread raises it
+                    outcome = _Outcome(error=error)
+                if isinstance(outcome.error, DeadlineExceeded):
+                    self._unknown[number] = outcome.error
+                if self._is_worth_another_try(outcome.error, self._begun[number]):
                     self._waiting.append(number)
-                elif ended.error is not None:
-                    self._ends[number].put(_Ended(error=self._unknown.get(number, ended.error)))
+                elif outcome.error is not None:
+                    self._outcomes[number].put(_Outcome(error=self._unknown.get(number, outcome.error)))
                 else:
-                    self._ends[number].put(ended)
+                    self._outcomes[number].put(outcome)
 
     def _is_worth_another_try(self, error: Exception | None, begun: int) -> bool:
-        """True if the item gets another try after the others, which may take long enough for the part that was slow or away."""
+        """Counts failures in a row, and returns True if the item gets another try.
+
+        That try comes after the other items, which may give the slow or absent service time to recover.
+        """
         if isinstance(error, ChainStands):  # it comes at once, and other objects may need no block
             return False
-        self._in_vain = self._in_vain + 1 if isinstance(error, Unavailable) else 0
+        self._failures_in_a_row = self._failures_in_a_row + 1 if isinstance(error, Unavailable) else 0
         behind_the_node = isinstance(error, Unavailable) and not isinstance(error, NodeUnavailable)
-        return behind_the_node and len(self.items) > 1 and begun < self._deed.tries and not self.is_in_vain
+        return behind_the_node and len(self.items) > 1 and begun < self._action.tries and not self.has_given_up
 
 
-def _raise(failures: Sequence[tuple[T, Exception]], left: Sequence[T], count: int, deed: Deed[T]) -> None:
+def _raise_failures(failures: Sequence[tuple[T, Exception]], left: Sequence[T], count: int, action: BatchAction[T]) -> None:
     if count == 1:
         raise failures[0][1]
     for item, error in failures:
-        click.echo(f"{deed.doing} {deed.name(item)} failed:", err=True)
+        click.echo(f"{action.doing} {action.name(item)} failed:", err=True)
         if not isinstance(error, VeilError):
             raise error
         print_error(error)
     errors = [error for _, error in failures]
     unknown = [item for item, error in failures if isinstance(error, DeadlineExceeded | Unanswered)]
-    known = [*(item for item, error in failures if not isinstance(error, DeadlineExceeded | Unanswered)), *left]
-    texts = [f"{len(known)} of {count} were not {deed.done}: {_names(known, deed)}"] if known else []
-    texts += [f"of {len(unknown)} it is not known whether they were {deed.done}: {_names(unknown, deed)}"] if unknown else []
+    not_done = [*(item for item, error in failures if not isinstance(error, DeadlineExceeded | Unanswered)), *left]
+    texts = [f"{len(not_done)} of {count} were not {action.done}: {_names(not_done, action)}"] if not_done else []
+    texts += [f"of {len(unknown)} it is not known whether they were {action.done}: {_names(unknown, action)}"] if unknown else []
     if all(isinstance(error, Unavailable) for error in errors):
-        raise Unavailable("; ".join(texts), hint=deed.again)
+        raise Unavailable("; ".join(texts), hint=action.again)
     family = Untrusted if any(isinstance(error, Untrusted) for error in errors) else Refused
-    raise family("; ".join(texts), hint=f"fix the errors above, then {deed.again}")
+    raise family("; ".join(texts), hint=f"fix the errors above, then {action.again}")
 
 
-def _names(items: Sequence[T], deed: Deed[T]) -> str:
-    return ", ".join(map(deed.name, items))
+def _names(items: Sequence[T], action: BatchAction[T]) -> str:
+    return ", ".join(map(action.name, items))

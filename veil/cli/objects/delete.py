@@ -8,7 +8,7 @@ import click
 from veil.cli.completion_words import objects
 from veil.cli.connection import NodeConnection, names_of, namespace_option, parse_duration, refuse_beside_names, selector_option
 from veil.cli.examples import examples
-from veil.cli.objects.batches import Deed, independent, several
+from veil.cli.objects.batches import BatchAction, independent_groups, run_batch
 from veil.cli.objects.manifests import given_objects, in_namespace, manifest_options, with_effect
 from veil.cli.output import print_warning, progress
 
@@ -97,9 +97,11 @@ def delete(
             doomed = _named(client, words, where, selector, everything)
         if not doomed:
             click.echo("nothing was found to delete", err=True)
-        groups = independent(doomed, lambda one: (one[0].kind, one[1], one[2]))
+        groups = independent_groups(doomed, lambda one: (one[0].kind, one[1], one[2]))
         again = "repeat the command with --ignore-not-found"
-        several(connection, groups, delete_one, tell, Deed("deleting", "deleted", lambda one: f"{one[0].kind} {one[2]}", again))
+        run_batch(
+            connection, groups, delete_one, tell, BatchAction("deleting", "deleted", lambda one: f"{one[0].kind} {one[2]}", again)
+        )
         if wait:
             for one, uid in gone:
                 with progress(f"waiting until {one[0].kind} {one[2]} is gone"):

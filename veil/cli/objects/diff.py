@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import click
 
 from veil.cli.connection import NodeConnection, namespace_option
-from veil.cli.objects.batches import Deed, several
+from veil.cli.objects.batches import BatchAction, run_batch
 from veil.cli.objects.manifests import at_its_line, given_objects, in_namespace, manifest_options, to_apply, with_effect
 from veil.cli.older_nodes import as_known_to
 from veil.cli.output import dump, print_error
@@ -118,12 +118,12 @@ def diff(
         if output is None:
             show(change.lines)
 
-    several(
+    run_batch(
         connection,
         [objects],
         compare,
         tell,
-        Deed("comparing", "compared", lambda one: f"{one.obj['kind']} {one.obj['metadata']['name']}"),
+        BatchAction("comparing", "compared", lambda one: f"{one.obj['kind']} {one.obj['metadata']['name']}"),
     )
     if output is not None:
         click.echo(dump({"items": [_entry(change) for change in changes]}, output))

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import click
 
 from veil.cli.connection import NodeConnection
-from veil.cli.objects.batches import Deed, several
+from veil.cli.objects.batches import BatchAction, run_batch
 from veil.cli.objects.manifests import at_its_line, in_namespace
 from veil.cli.output import dump
 from veil.errors import Refused
@@ -45,8 +45,10 @@ def print_public(
 
     placed = [manifest._replace(obj=in_namespace(manifest.obj, connection, namespace)) for manifest in given]
     groups = [[*filter(_is_namespace, placed)], [manifest for manifest in placed if not _is_namespace(manifest)]]
-    deed: Deed[GivenObject] = Deed("checking", "checked", lambda one: f"{one.obj['kind']} {one.obj['metadata']['name']}")
-    several(connection, groups, ask, items.extend, deed, needed=_is_namespace)
+    action: BatchAction[GivenObject] = BatchAction(
+        "checking", "checked", lambda one: f"{one.obj['kind']} {one.obj['metadata']['name']}"
+    )
+    run_batch(connection, groups, ask, items.extend, action, needed=_is_namespace)
     if output:
         click.echo(dump({"kind": "PublicView", "items": items}, output))
     else:

@@ -71,17 +71,17 @@ def audit(connection: NodeConnection, target: str, output: str, contract: bool, 
 
     with connection.client() as client:
         name, query = _placement(client, target, connection.namespace(namespace))
-        asked = requests.get(PLACEMENTS, name, subresource="transcript" if transcript else "audit")
-        said = client.send(replace(asked, query=query | ({"contract": "true"} if contract else {})))
+        request = requests.get(PLACEMENTS, name, subresource="transcript" if transcript else "audit")
+        answer = client.send(replace(request, query=query | ({"contract": "true"} if contract else {})))
     if transcript or output == "json":
-        click.echo(dump(said, "json"))
+        click.echo(dump(answer, "json"))
     else:
-        click.echo("\n".join(_report(said)))
+        click.echo("\n".join(_report(answer)))
     if not transcript:
-        raise click.exceptions.Exit(EXIT_CODES.get(said["verdict"], Untrusted.exit_code))
+        raise click.exceptions.Exit(EXIT_CODES.get(answer["verdict"], Untrusted.exit_code))
 
 
-def _placement(client: "BlockingClient", target: str, where: str) -> tuple[str, dict[str, str]]:
+def _placement(client: "BlockingClient", target: str, namespace: str) -> tuple[str, dict[str, str]]:
     """Returns the name of the placement that ``target`` means, and the query that goes with it.
 
     A node lists only the leaves that it keeps; the query has it fetch another. Raises NotFound, ConfigInvalid.
@@ -95,43 +95,46 @@ def _placement(client: "BlockingClient", target: str, where: str) -> tuple[str, 
         return name, {}
     if resource not in (INSTANCES, PODS):
         raise ConfigInvalid(f"{resource.plural} are not audited", hint="`veil audit PLACEMENT` or `veil audit INSTANCE`")
-    status = client.get(INSTANCES, name, where).get("status") or {}
+    status = client.get(INSTANCES, name, namespace).get("status") or {}
     placement = status.get("placement")
     if not placement:
         raise NotFound(f"instance {name} has no placement yet", hint=f"`veil why {name}` says what it waits for")
     listed = client.list(PLACEMENTS, labels=f"veil.dev/shard={placement['shard']}")["items"]
-    known = [one["metadata"]["name"] for one in listed if one["spec"].get("leaf") == placement["leaf"]]
+    known = [item["metadata"]["name"] for item in listed if item["spec"].get("leaf") == placement["leaf"]]
     return (str(known[0]), {}) if known else (f"{placement['shard']}-{placement['sequence']}", {"leaf": placement["leaf"]})
 
 
-def _report(said: dict[str, Any]) -> Iterator[str]:
-    yield f"placement {said['placement']}, block {said['block']}"
-    if "workload" in said:
-        winner = said["winner"]["node"] or said["winner"]["peer"]
-        yield f"{said['workload']} replica {said['replica']} on {winner}, round {said['round'][:8]}, key epoch {said['epoch']}"
-    rows = [[one["check"], one["state"], ", ".join(map(_name, one["liars"])), one["message"]] for one in said["checks"]]
+def _report(answer: dict[str, Any]) -> Iterator[str]:
+    yield f"placement {answer['placement']}, block {answer['block']}"
+    if "workload" in answer:
+        winner = answer["winner"]["node"] or answer["winner"]["peer"]
+        replica = f"{answer['workload']} replica {answer['replica']}"
+        yield f"{replica} on {winner}, round {answer['round'][:8]}, key epoch {answer['epoch']}"
+    rows = [
+        [check["check"], check["state"], ", ".join(map(_name, check["liars"])), check["message"]] for check in answer["checks"]
+    ]
     header, *lines = columns(["CHECK", "STATE", "WHO", "WHAT"], rows)
     yield header
-    for one, line in zip(said["checks"], lines, strict=True):
-        colour = _COLOURS.get(one["state"])
+    for check, line in zip(answer["checks"], lines, strict=True):
+        colour = _COLOURS.get(check["state"])
         yield click.style(line, fg=colour) if colour else line
-    yield _verdict(said)
+    yield _verdict(answer)
 
 
-def _verdict(said: dict[str, Any]) -> str:
-    if said["verdict"] == "lie":
-        liars = ", ".join(map(_name, said["liars"]))
+def _verdict(answer: dict[str, Any]) -> str:
+    if answer["verdict"] == "lie":
+        liars = ", ".join(map(_name, answer["liars"]))
         return click.style(
             f"a lie: by {liars}" if liars else "a lie: the evidence does not show by which node", fg="red", bold=True
         )
-    if said["verdict"] == "incomplete":
-        missing = ", ".join(one["check"] for one in said["checks"] if one["state"] == "missing")
+    if answer["verdict"] == "incomplete":
+        missing = ", ".join(check["check"] for check in answer["checks"] if check["state"] == "missing")
         return click.style(f"not enough at hand: {missing}; nothing that is there is a lie", fg="yellow")
-    again = ", evaluated again" if said["reevaluated"] else "; ask a member of the committee to evaluate it again"
-    if any(one["check"] == "takeover" for one in said["checks"]):
-        again = "; it took over a place, so there is no decision to evaluate"
-    unchecked = "" if said.get("checked", True) else "; the decryption cannot be checked (DecryptionUnchecked)"
-    return click.style(f"all agrees{again}{unchecked}", fg="green")
+    evaluation_note = ", evaluated again" if answer["reevaluated"] else "; ask a member of the committee to evaluate it again"
+    if any(check["check"] == "takeover" for check in answer["checks"]):
+        evaluation_note = "; it took over a place, so there is no decision to evaluate"
+    unchecked = "" if answer.get("checked", True) else "; the decryption cannot be checked (DecryptionUnchecked)"
+    return click.style(f"all agrees{evaluation_note}{unchecked}", fg="green")
 
 
 def _name(peer: dict[str, Any]) -> str:

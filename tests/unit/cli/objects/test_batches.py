@@ -19,7 +19,7 @@ from tests.unit.client.signs_of_life import wait_long_for_signs_of_life
 from tests.waiting import ENOUGH_S, until
 from veil.chain.standstill import Standstill
 from veil.cli.objects import batches
-from veil.cli.objects.batches import AT_ONCE, IN_VAIN_MAX
+from veil.cli.objects.batches import AT_ONCE, FAILURES_IN_A_ROW_MAX
 from veil.client.blocking import BlockingClient
 from veil.errors import ChainUnavailable, Conflict, DeadlineExceeded, Forbidden, MeshUnavailable, NotSeenYet, VeilError
 from veil.objects.canonical import Admitted
@@ -201,7 +201,7 @@ async def test_when_all_fails_it_ends_and_names_what_was_not_begun(
     names = [f"n{number:03}" for number in range(6 * AT_ONCE)]
     code, out, err = await veil("apply", "-f", manifest(tmp_path, [a_workload(name) for name in names]))
     assert (code, out) == (2, "")
-    assert IN_VAIN_MAX <= len(begun) < IN_VAIN_MAX + AT_ONCE
+    assert FAILURES_IN_A_ROW_MAX <= len(begun) < FAILURES_IN_A_ROW_MAX + AT_ONCE
     (last,) = [line for line in err.splitlines() if line.startswith(f"error: {len(names)} of {len(names)} were not applied: ")]
     assert {word.strip(",") for word in last.split()} >= set(names)
     assert err.endswith("hint: repeat the command: objects that were applied stay unchanged\n")
