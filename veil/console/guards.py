@@ -13,7 +13,7 @@ from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
 from veil.console.sessions import Halves, LoginSessions
-from veil.inbound.web_port import recognised
+from veil.inbound.web_port import mark_authenticated
 
 G = TypeVar("G")
 
@@ -117,7 +117,7 @@ def guard(
         if visitor is None:
             return refusal(401, f"this session is over: {over}")
         request[found] = visitor
-        recognised(request)
+        mark_authenticated(request)
 
         def cut() -> None:
             if request.transport is not None:

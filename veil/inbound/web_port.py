@@ -1,8 +1,9 @@
 """Listens for a web application at a port that strangers can connect to.
 
-A TLS connection costs the node some 250 KiB, and a millisecond of its processor, before its caller has said a word. So
-connections are admitted by address, have to ask something soon, and are few until a request on them proves whose they are
-(:func:`recognised`). Of too many the one that has been there longest is closed: people get in while others hold connections.
+A TLS connection costs the node some 250 KiB and a millisecond of CPU before the caller has sent a request. So the port limits
+handshakes by address, and closes a connection that sends no request soon. It also limits the number of *unknown* connections, on
+which no request has authenticated yet (:func:`mark_authenticated`). At that limit it closes the oldest, so that users get in even
+while others hold connections open.
 """
 
 import asyncio
@@ -24,33 +25,35 @@ log = logging.getLogger(__name__)
 
 HANDSHAKE_S = 5.0
 HEADER_S = 10.0
-"""For the whole header of a connection's first request. Both are in the node's own time: that the node is
-busy shuts nobody out."""
+"""How long the whole header of a connection's first request may take.
+
+This limit and HANDSHAKE_S count in the node's own time (:mod:`veil.concurrency.deadlines`), so a busy node shuts no caller out.
+"""
 
 HANDSHAKE_MAX_S = 600.0
-"""By the clock: asyncio wants one."""
+"""The limit of a handshake by the real clock. asyncio requires one, but HANDSHAKE_S normally ends it first."""
 
 KEPT_S = 75.0
 """How long a connection is kept after an answer, for the next request."""
 
 UNKNOWN_MAX = 256
-"""Connections at a time whose callers have not proven who they are: 64 MiB."""
+"""How many unknown connections may be open at a time. They take 64 MiB."""
 
 UNKNOWN_PER_ADDRESS_MAX = 64
-"""Of them, those of one address: a browser has six, and an office may have one address."""
+"""How many of them one address may have. A browser opens six, and a whole office may share an address."""
 
 ADDRESS = Rate(256, 32.0)
-"""Handshakes of one address whose connections have proven nothing yet: so many at once, and so many more a second."""
+"""Limits one address's handshakes that have not led to an authenticated request: a burst, and a rate per second."""
 
 TOTAL = Rate(1024, 128.0)
 
 BACKLOG = 128
 RETRY_S = 1.0
-"""After the machine had no descriptor or memory left."""
+"""The pause after accepting has failed, as when the machine has no descriptor or memory left."""
 
 
 class _Unknown(NamedTuple):
-    """Where a connection comes from whose caller has not proven who it is."""
+    """Holds the origin of a connection whose caller has not authenticated."""
 
     address: str
     network: str
@@ -67,21 +70,22 @@ class WebPort:
         self._header_s = header_s
         self._admission = Admission(time.monotonic, address=ADDRESS, total=TOTAL, peer=Rate(1, 1))
         self._unknown: dict[RequestHandler, _Unknown] = {}
-        """The longest there first."""
+        """The unknown connections, the oldest first."""
         self._silent: set[RequestHandler] = set()
+        """The connections that have sent no request yet."""
         self._listeners: list[socket.socket] = []
         self._tasks = TaskSet()
 
     def watch(self, app: web.Application) -> None:
-        """Has ``app`` tell which connections are used, and by whom."""
+        """Hooks into ``app``, so that the port learns of each request and of each authentication."""
         app[PORT] = self
-        app.middlewares.insert(0, self._heard)
+        app.middlewares.insert(0, self._note_request)
 
     async def open(self, runner: web.AppRunner, host: str, port: int) -> int:
-        """Listens at every address of ``host``. Gives back the port (``port`` 0: one that was free). Raises OSError."""
+        """Listens at every address of ``host``, and returns the port. With ``port`` 0 it picks a free one. Raises OSError."""
         loop = asyncio.get_running_loop()
-        found = await loop.getaddrinfo(host or None, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)
-        for family, *_, address in dict.fromkeys(found):
+        addresses = await loop.getaddrinfo(host or None, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)
+        for family, *_, address in dict.fromkeys(addresses):
             place = (address[0], port or self._port(), *address[2:])
             listener = socket.create_server(place, family=family, backlog=BACKLOG)
             listener.setblocking(False)
@@ -90,14 +94,14 @@ class WebPort:
         return self._port()
 
     def close(self) -> None:
-        """Takes no more connections; those that are there are the runner's."""
+        """Stops accepting connections. The runner closes those that are open."""
         self._tasks.cancel()
         for listener in self._listeners:
             listener.close()
         self._listeners.clear()
 
-    def recognised(self, request: web.Request) -> None:
-        """The caller of ``request`` has proven who it is: its connection counts for nothing any more."""
+    def mark_authenticated(self, request: web.Request) -> None:
+        """Exempts the request's connection from the limits, because its caller has authenticated."""
         unknown = self._unknown.pop(request.protocol, None)
         if unknown is not None:
             self._admission.known(unknown.address)
@@ -140,27 +144,27 @@ class WebPort:
             connection.close()
         finally:
             if handler in self._silent:
-                self._forget(handler)
+                self._drop(handler)
 
     def _make_room(self, network: str) -> None:
-        """For one more."""
-        for gone in [one for one in self._unknown if one.transport is None and one not in self._silent]:
-            del self._unknown[gone]
-        same = [one for one, unknown in self._unknown.items() if unknown.network == network]
-        if len(same) >= UNKNOWN_PER_ADDRESS_MAX:
-            self._forget(same[0])
+        """Closes the oldest unknown connection if one more from ``network`` would exceed a limit."""
+        for closed in [handler for handler in self._unknown if handler.transport is None and handler not in self._silent]:
+            del self._unknown[closed]
+        of_network = [handler for handler, unknown in self._unknown.items() if unknown.network == network]
+        if len(of_network) >= UNKNOWN_PER_ADDRESS_MAX:
+            self._drop(of_network[0])
         if len(self._unknown) >= UNKNOWN_MAX:
-            self._forget(next(iter(self._unknown)))
+            self._drop(next(iter(self._unknown)))
 
-    def _forget(self, handler: RequestHandler) -> None:
-        """Ends its connection."""
+    def _drop(self, handler: RequestHandler) -> None:
+        """Closes a connection, and forgets it."""
         self._unknown.pop(handler, None)
         self._silent.discard(handler)
         if handler.transport is not None:
             handler.transport.abort()
 
     @web.middleware
-    async def _heard(self, request: web.Request, handler: Handler) -> web.StreamResponse:
+    async def _note_request(self, request: web.Request, handler: Handler) -> web.StreamResponse:
         self._silent.discard(request.protocol)
         return await handler(request)
 
@@ -168,8 +172,8 @@ class WebPort:
 PORT = web.AppKey("port", WebPort)
 
 
-def recognised(request: web.Request) -> None:
-    """To be called by whatever finds out who asks. Says nothing where an application has no :class:`WebPort`."""
+def mark_authenticated(request: web.Request) -> None:
+    """Tells the port that the request's caller has authenticated. Does nothing if the application has no :class:`WebPort`."""
     port = request.app.get(PORT)
     if port is not None:
-        port.recognised(request)
+        port.mark_authenticated(request)

@@ -13,7 +13,7 @@ from aiohttp.typedefs import Handler
 from tests.waiting import ENOUGH_S
 from veil.api.access.tls import ensure_certificates, server_context
 from veil.inbound import web_port
-from veil.inbound.web_port import WebPort, recognised
+from veil.inbound.web_port import WebPort, mark_authenticated
 from veil.types import SystemClock
 
 Connect = Callable[[], Awaitable[tuple[asyncio.StreamReader, asyncio.StreamWriter]]]
@@ -25,7 +25,7 @@ ASKS = b"GET / HTTP/1.1\r\nHost: a\r\n\r\n"
 @web.middleware
 async def knows(request: web.Request, handler: Handler) -> web.StreamResponse:
     if request.path == "/known":
-        recognised(request)
+        mark_authenticated(request)
     return await handler(request)
 
 

@@ -11,7 +11,7 @@ from aiohttp.typedefs import Handler, Middleware
 
 from veil.access.users import Authenticator, Credential, Unauthenticated
 from veil.errors import ConfigInvalid
-from veil.inbound.web_port import recognised
+from veil.inbound.web_port import mark_authenticated
 from veil.types import Secret
 
 TOKEN_BYTES = 32
@@ -54,7 +54,7 @@ def bearer(token: Secret, authenticators: Sequence[Authenticator]) -> Middleware
             if (credential := await _credential(request, authenticators)) is None:
                 raise Unauthenticated("Unauthorized", hint="use the token of the kubeconfig that the node wrote")
             request[CREDENTIAL] = credential
-        recognised(request)
+        mark_authenticated(request)
         return await handler(request)
 
     return check

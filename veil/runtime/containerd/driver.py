@@ -41,7 +41,7 @@ from veil.runtime.containerd.images.volume_files import fill, is_new
 from veil.runtime.containerd.isolation.apparmor import load_profile, with_todays_profile
 from veil.runtime.containerd.isolation.groups import ContainerGroups
 from veil.runtime.containerd.isolation.limits import files_limit, limit_cpu
-from veil.runtime.containerd.isolation.user_namespace import clear, inside, laid, root_outside, suits
+from veil.runtime.containerd.isolation.user_namespace import clear, root_outside, stage_mounts, suits, with_user_namespace
 from veil.runtime.containerd.isolation.user_namespace_trial import remember, why_not
 from veil.runtime.containerd.isolation.views import Views, needs_covers
 from veil.runtime.containerd.launches import Launches
@@ -408,7 +408,7 @@ class ContainerdRuntime:
         if self._views is not None and not runs.own_kernel and not spec.host_pid:
             runtime = self._views.add_to(runtime, spec, is_runc=runs.is_runc)
         if self._user_namespaces and may_be_inside and not runs.own_kernel and await asyncio.to_thread(suits, spec, user):
-            runtime = inside(runtime, self._mounts / spec.id, spec.devices)
+            runtime = with_user_namespace(runtime, self._mounts / spec.id, spec.devices)
         empty = ",".join(key for key, value in spec.labels.items() if not value)
         own = {STDOUT: str(spec.stdout), STDERR: str(spec.stderr), CHAIN: image.chain, MANIFEST: image.digest, EMPTY: empty}
         record = record_of(
@@ -578,7 +578,7 @@ class ContainerdRuntime:
             mounts = with_layer_in(Path(layer), mounts)
         if self._views is not None:
             self._views.lay(spec, int(record.labels.get(CPU_MILLI, "") or 0))
-        return laid(spec, mounts)
+        return stage_mounts(spec, mounts)
 
     async def _delete_task(self, id: str) -> None:
         """A task that was never started holds its output open, and containerd 2 would wait 10 s for that: it is killed first."""

@@ -1,12 +1,11 @@
-"""Puts containers into a user namespace, whose root has no rights outside: changes their specification and mounts.
+"""Runs containers in a user namespace, whose root has no rights on the machine. It rewrites their specification and mounts.
 
-Such a container is in a user namespace, and its ids stand for others outside. For all containers these are the same: that keeps
-them from the machine, not from one another. Containers that share a network are in the user namespace that it belongs to: nobody
-else may enter it.
+The ids inside map to other ids outside. All containers have the same mapping, so it keeps them from the machine, and not from one
+another. Containers that share a network join the user namespace that owns it, because no other may enter that network.
 
-Layers and volumes are mounted with ids that fit (:mod:`veil.runtime.containerd.isolation.idmap`), below a directory of the
-container's own; once runc has made the container, it has what it needs and the directory goes. On the disk a volume's files keep
-the ids that they have inside. What a container writes to its own root has those outside.
+Layers and volumes are mounted with mapped ids (:mod:`veil.runtime.containerd.isolation.idmap`) below a staging directory, the
+container's ``home``. That directory is removed once runc has made the container. On the disk, a volume's files keep the ids that
+they have inside. What a container writes to its own root has the ids of the outside.
 """
 
 import json
@@ -26,8 +25,11 @@ from veil.runtime.machine.userns import FIRST, IDS, owner_of
 from veil.runtime.ports import TERMINATION_LOG, ContainerSpec
 
 _ANNOTATION = "veil.dev/mounts"
-"""This annotation holds the directory, what is mounted in it as [source, whether its ids are mapped], and a shared network.
-With devices it also has their nodes, and the files of their driver."""
+"""This annotation tells :func:`stage_mounts` what to mount, as JSON.
+
+It has the staging directory, each mount as [source, whether its ids are mapped], and the shared network. With devices it also has
+their nodes, and the files of their driver.
+"""
 
 _OWNER = "owner"
 """Where the user namespace of the container's network is mounted."""
@@ -36,9 +38,12 @@ _OWNER = "owner"
 def suits(spec: ContainerSpec, user: User) -> bool:
     """True if the container can run in a user namespace. Blocks for a moment. Raises OSError.
 
-    Not with the machine's own network, whose low ports are for the machine's root, or one that belongs to the machine's root; nor
-    with the machine's processes or shared memory, or a file system whose ids cannot be mapped. The operator gives all that.
-    An image has one way out: it names a user or group beyond IDS, and then a user who is not root, and never will be.
+    It cannot with the machine's own network, whose low ports are for the machine's root, or with a network that belongs to the
+    machine's root. Nor can it with the machine's processes or shared memory, or with a file system whose ids cannot be mapped.
+    Only the operator grants any of these.
+
+    An image by itself can avoid the namespace in one way: it names a user or group beyond IDS. It then runs as a user that is not
+    root, and cannot become root.
     """
     return (
         spec.network != "host"
@@ -60,26 +65,28 @@ def _has_owner(network: Path) -> bool:
     return True
 
 
-def inside(plain: Mapping[str, Any], home: Path, devices: Devices | None = None) -> dict[str, Any]:
+def with_user_namespace(plain: Mapping[str, Any], home: Path, devices: Devices | None = None) -> dict[str, Any]:
     """Returns the specification ``plain`` with a user namespace; ``home`` is where its mounts will be. Pure."""
     linux, sources = plain["linux"], list[tuple[str, bool]]()
 
-    def staged(source: str, mapped: bool) -> str:
+    def stage(source: str, mapped: bool) -> str:
         sources.append((source, mapped))
         return str(home / str(len(sources) - 1))
 
-    (network,) = (one.get("path", "") for one in linux["namespaces"] if one["type"] == "network")
+    (network,) = (namespace.get("path", "") for namespace in linux["namespaces"] if namespace["type"] == "network")
     mounts, driver = [], list[str]()
-    of_driver = {mounted.destination for mounted in devices.mounts} if devices else set()
-    for one in plain["mounts"]:
-        if one["type"] == "bind" and one["destination"] in of_driver:
-            mounts.append({**one, "source": str(home / f"driver-{len(driver)}")})
-            driver.append(one["source"])
-        elif one["type"] == "bind" and not is_own(one):  # those are open to all, so their owner does not matter
-            is_shared = one["destination"] == SHM and "rbind" not in one["options"]  # a tmpfs has mapped ids from Linux 6.3 on
-            mounts.append({**one, "source": staged(one["source"], one["destination"] != TERMINATION_LOG and not is_shared)})
+    driver_destinations = {mounted.destination for mounted in devices.mounts} if devices else set()
+    for entry in plain["mounts"]:
+        if entry["type"] == "bind" and entry["destination"] in driver_destinations:
+            mounts.append({**entry, "source": str(home / f"driver-{len(driver)}")})
+            driver.append(entry["source"])
+        elif entry["type"] == "bind" and not is_own(entry):  # Veil's own files of /proc are open to all, whatever their owner
+            # Shared memory is not mapped: a tmpfs supports that only from Linux 6.3 on.
+            is_shared = entry["destination"] == SHM and "rbind" not in entry["options"]
+            is_mapped = entry["destination"] != TERMINATION_LOG and not is_shared
+            mounts.append({**entry, "source": stage(entry["source"], is_mapped)})
         else:
-            mounts.append(one)
+            mounts.append(entry)
     for number, node in enumerate(linux["devices"]):
         options = ["bind", "nosuid", "noexec"]
         mounts.append({"destination": node["path"], "type": "bind", "source": str(home / f"node-{number}"), "options": options})
@@ -104,7 +111,7 @@ def inside(plain: Mapping[str, Any], home: Path, devices: Devices | None = None)
 
 
 def _mapped_groups(bounds: str) -> str:
-    """The kernel refuses a range that ends beyond the namespace's groups."""
+    """Cuts a range of groups off at the namespace's last group, because the kernel refuses a longer one."""
     return " ".join(str(min(int(word), IDS - 1)) if word.isdecimal() else word for word in bounds.split())
 
 
@@ -113,28 +120,28 @@ def root_outside(spec: Mapping[str, Any]) -> int:
     return int(next((ids["hostID"] for ids in spec["linux"].get("uidMappings") or ()), 0))
 
 
-def laid(spec: Mapping[str, Any], layers: Sequence[Any]) -> Sequence[Any]:
-    """Mounts all that the container needs while it is made, and returns the mounts of its root.
+def stage_mounts(spec: Mapping[str, Any], layers: Sequence[Any]) -> Sequence[Any]:
+    """Mounts all that the container needs while runc makes it, and returns the mounts of its root.
 
-    Blocks. Raises ContainerFailed. :func:`clear` ends it.
+    Blocks. Raises ContainerFailed. :func:`clear` removes the mounts again.
     """
-    if not (first := root_outside(spec)):
+    if not (root_id := root_outside(spec)):
         return layers
-    found = json.loads(spec["annotations"][_ANNOTATION])
-    home = Path(found["home"])
+    staging = json.loads(spec["annotations"][_ANNOTATION])
+    home = Path(staging["home"])
     try:
         clear(home)
         home.mkdir(parents=True, mode=0o700)
         mount(home, "tmpfs", "mode=0700")
-        for number, (source, mapped) in enumerate(found["sources"]):
+        for number, (source, mapped) in enumerate(staging["sources"]):
             _mount(Path(source), home / str(number), mapped=mapped)
-        for number, source in enumerate(found.get("driver", ())):
+        for number, source in enumerate(staging.get("driver", ())):
             mount_unlocked(Path(source), _point_for(Path(source), home / f"driver-{number}"))
-        for number, node in enumerate(found.get("nodes", ())):
-            _make_node(node, home / f"node-{number}", first)
-        if found["network"]:
-            _mount_owner(Path(found["network"]), home / _OWNER)
-        return [_root(one, home / "root", first) for one in layers]
+        for number, node in enumerate(staging.get("nodes", ())):
+            _make_node(node, home / f"node-{number}", root_id)
+        if staging["network"]:
+            _mount_owner(Path(staging["network"]), home / _OWNER)
+        return [_mount_root(layer, home / "root", root_id) for layer in layers]
     except OSError as error:
         clear(home)
         raise ContainerFailed(
@@ -143,7 +150,7 @@ def laid(spec: Mapping[str, Any], layers: Sequence[Any]) -> Sequence[Any]:
 
 
 def clear(home: Path) -> None:
-    """Removes the mounts of :func:`laid`, also what a node that was killed left. Nothing there = done."""
+    """Removes the mounts of :func:`stage_mounts`, also those that a killed node has left. Does nothing if there are none."""
     if home.exists():
         if home.is_mount():
             unmount(home)  # with all below it
@@ -172,15 +179,15 @@ def _point_for(source: Path, point: Path) -> Path:
     return point
 
 
-def _make_node(node: Mapping[str, Any], path: Path, first: int) -> None:
+def _make_node(node: Mapping[str, Any], path: Path, root_id: int) -> None:
     """Makes a device node with the container's ids. The machine's own would be closed to it, unless it is open to all."""
     os.mknod(path, NODE_TYPES[node["type"]], os.makedev(node["major"], node["minor"]))
-    os.chown(path, *(first + min(node[owner], IDS - 1) for owner in ("uid", "gid")))
+    os.chown(path, *(root_id + min(node[owner], IDS - 1) for owner in ("uid", "gid")))
     path.chmod(node["fileMode"])
 
 
-def _root(layers: Any, point: Path, first: int) -> Any:
-    """A snapshot's mount with other ids: its lower layers are mapped, the upper one is the container's own."""
+def _mount_root(layers: Any, point: Path, root_id: int) -> Any:
+    """Returns a snapshot's mount for the user namespace: its lower layers are mapped, and the container owns the upper one."""
     if layers.type == "bind":
         _mount(Path(layers.source), point)
         return message("containerd.types.Mount")(type="bind", source=str(point), options=layers.options)
@@ -190,14 +197,14 @@ def _root(layers: Any, point: Path, first: int) -> Any:
     _mount(common, point)
     options["lowerdir"] = ":".join(str(point / layer.relative_to(common)) for layer in lower)
     if "upperdir" in options:
-        _give(Path(options["upperdir"]), first)
-    given = [f"{key}={value}" if value else key for key, value in options.items()]
-    return message("containerd.types.Mount")(type=layers.type, source=layers.source, options=given)
+        _chown_upper(Path(options["upperdir"]), root_id)
+    option_texts = [f"{key}={value}" if value else key for key, value in options.items()]
+    return message("containerd.types.Mount")(type=layers.type, source=layers.source, options=option_texts)
 
 
-def _give(upper: Path, first: int) -> None:
-    """Its root belongs to whom the image says, in the container's ids. Done before = nothing to do."""
-    found = upper.stat()
-    ids = (found.st_uid, found.st_gid)
+def _chown_upper(upper: Path, root_id: int) -> None:
+    """Shifts the owner of the upper layer's directory into the container's ids, unless that is done already."""
+    stat = upper.stat()
+    ids = (stat.st_uid, stat.st_gid)
     if max(ids) < IDS:
-        os.chown(upper, *(first + id for id in ids))
+        os.chown(upper, *(root_id + id for id in ids))

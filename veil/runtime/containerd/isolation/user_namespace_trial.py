@@ -16,7 +16,7 @@ from veil.errors import AlreadyExists, Conflict, NotFound, VeilError
 from veil.runtime.classes import PLAIN
 from veil.runtime.containerd.connection import ContainerdConnection
 from veil.runtime.containerd.images.snapshots import Snapshots
-from veil.runtime.containerd.isolation.user_namespace import clear, inside, laid
+from veil.runtime.containerd.isolation.user_namespace import clear, stage_mounts, with_user_namespace
 from veil.runtime.containerd.records import record_of, runtime_of, with_owner
 from veil.runtime.containerd.schema import message
 from veil.runtime.containerd.spec import User, runtime_spec
@@ -59,7 +59,7 @@ async def why_not(socket: Path, *, snapshotter: str, runc_root: Path | None, cgr
         stderr=_NOWHERE,
         mounts=(Mount(source=_IN_MEMORY, destination="/volume"),),
     )
-    spec = inside(runtime_spec(container, {}, User(), f"{cgroup_parent}/{id}"), home)
+    spec = with_user_namespace(runtime_spec(container, {}, User(), f"{cgroup_parent}/{id}"), home)
     try:
         with contextlib.suppress(AlreadyExists):
             await connection.call("namespaces", "Create", namespace=_namespace(name=NAMESPACE))
@@ -68,7 +68,7 @@ async def why_not(socket: Path, *, snapshotter: str, runc_root: Path | None, cgr
         await connection.call("containers", "Create", container=record)
         layers = await asyncio.to_thread(_layers, await snapshots.prepare(id, ""), snapshotter)
         await tasks.create(
-            id, await asyncio.to_thread(laid, spec, layers), TaskFiles(_NOWHERE, _NOWHERE), with_owner(runtime, FIRST)
+            id, await asyncio.to_thread(stage_mounts, spec, layers), TaskFiles(_NOWHERE, _NOWHERE), with_owner(runtime, FIRST)
         )
     except (VeilError, OSError) as error:
         return str(error)

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from veil.runtime.containerd.isolation.user_namespace import inside, root_outside, suits
+from veil.runtime.containerd.isolation.user_namespace import root_outside, suits, with_user_namespace
 from veil.runtime.containerd.spec import User, runtime_spec
 from veil.runtime.devices import DeviceNode, Devices, DriverMount
 from veil.runtime.machine.userns import FIRST, IDS
@@ -17,7 +17,7 @@ HOME = Path("/run/here")
 
 
 def build(**changes: Any) -> dict[str, Any]:
-    return inside(runtime_spec(replace(PLAIN, **changes), {}, User(), "/c/a"), HOME)
+    return with_user_namespace(runtime_spec(replace(PLAIN, **changes), {}, User(), "/c/a"), HOME)
 
 
 @pytest.mark.parametrize(
@@ -43,7 +43,7 @@ def test_bound_files_and_devices_come_from_the_containers_own_directory() -> Non
     node, library = DeviceNode(path="/dev/a", source="/dev/a", major=1, minor=3), DriverMount(source="/lib/a", destination="/a")
     devices = Devices(nodes=(node,), mounts=(library,))
     spec = replace(PLAIN, mounts=(Mount(source=Path("/data"), destination="/v"),), devices=devices)
-    made = inside(runtime_spec(spec, {}, User(), "/c/a"), Path("/run/here"), devices)
+    made = with_user_namespace(runtime_spec(spec, {}, User(), "/c/a"), Path("/run/here"), devices)
     bound = {one["destination"]: one["source"] for one in made["mounts"] if one["type"] == "bind"}
     assert bound == {"/v": "/run/here/0", "/a": "/run/here/driver-0", "/dev/a": "/run/here/node-0"}
     assert made["linux"]["devices"] == [], "a user namespace makes no device nodes"
