@@ -26,7 +26,7 @@ from veil.manifest.kubernetes import (
     volume_claims,
 )
 from veil.manifest.kubernetes.once import is_once, once_field
-from veil.manifest.kubernetes.pods import is_as_it_is
+from veil.manifest.kubernetes.pods import is_neutral
 from veil.manifest.network import http_routes, ingresses
 from veil.manifest.network.network_policies import types_of
 from veil.manifest.network.service_addresses import is_shown_alone
@@ -60,7 +60,7 @@ class KubernetesForm(NamedTuple):
 
     def read(self, obj: Obj) -> Obj:
         """Returns ``obj`` in our form."""
-        return self.translate(without_usual(obj, self.message, is_as_it_is))
+        return self.translate(without_usual(obj, self.message, is_neutral))
 
     def locate(self, located: Located) -> Located:
         """Returns an object in our form whose errors name the fields of this one."""

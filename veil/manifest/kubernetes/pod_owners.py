@@ -15,9 +15,9 @@ from veil.manifest.kubernetes.pod_placement import unmet
 from veil.manifest.kubernetes.pods import (
     IgnoredFields,
     described,
-    nothing,
+    ignored_schemas,
     pod_of,
-    taken,
+    pop_fields,
     template_of,
     template_schema,
 )
@@ -131,7 +131,7 @@ class PodOwner(NamedTuple):
         if not isinstance(metadata, dict) or not isinstance(notes, dict) or not isinstance(spec, dict):
             return new
         notes, spec, kept = dict(notes), dict(spec), IgnoredFields()
-        kept.own = taken(spec, (*self.kept, *self.ignored))
+        kept.own = pop_fields(spec, (*self.kept, *self.ignored))
         kept.unread = {name: rest for name in self._read if (rest := _beside(spec.get(name), _READ[name]))}
         if isinstance(spec.get("template"), dict):
             placement, spec["template"] = template_of(spec["template"], kept, self._pods(metadata, {}))
@@ -218,7 +218,7 @@ class PodOwner(NamedTuple):
     def schema(self, fields: Schema) -> Schema:
         """Returns the schema of this kind, whose spec has its own ``fields``, for clients that ask which fields there are."""
         workload = schemas.schema("Workload")
-        spec = fields | nothing(self.ignored) | {"template": template_schema(workload)}
+        spec = fields | ignored_schemas(self.ignored) | {"template": template_schema(workload)}
         properties = {
             "apiVersion": {"type": "string", "description": self.api_version},
             "kind": {"type": "string", "description": self.kind},

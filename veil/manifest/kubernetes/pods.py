@@ -1,9 +1,10 @@
-"""Translates between the pods of Kubernetes' kinds, and the template and placement of a Workload.
+"""Translates between the pod template of a Kubernetes kind, and the template and placement of a Workload.
 
-What a pod says and Veil has no use for is set aside (:class:`IgnoredFields`), so that it can be shown again.
+Fields that have no effect in Veil are set aside in an annotation (:class:`IgnoredFields`, passed around as ``kept``). So the API
+can show the object again as the user wrote it.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 import msgspec
@@ -21,7 +22,7 @@ from veil.types import LABEL_WORKLOAD, Obj
 IGNORED: Mapping[str, Mapping[str, str]] = {"pod": ignored_in("PodSpec"), "container": ignored_in("Container")}
 """These fields of pods and of their containers change nothing here; each maps to what its author should know."""
 
-_AS_IT_IS: Mapping[str, tuple[Any, ...]] = {
+_NEUTRAL_VALUES: Mapping[str, tuple[Any, ...]] = {
     "hostPID": (False,),
     "hostIPC": (False,),
     "hostUsers": (True,),
@@ -32,16 +33,19 @@ _AS_IT_IS: Mapping[str, tuple[Any, ...]] = {
     "resourceClaims": ([],),
     "ephemeralContainers": ([],),
 }
-"""With these values the fields change nothing: tools write them out."""
+"""With these values the fields of a pod change nothing. Tools often write them out."""
 
-_STORED_ALONE = "hostUsers"
+_HOST_USERS = "hostUsers"
 """A stored object may have this field with a value that a new one may not have."""
 
 _CONTEXT, _READ_ONLY = "securityContext", "readOnlyRootFilesystem"
 
 NUMBER, OWN_NAME = "Number", "Name"
-"""A template has the first ``identity`` if its programs know themselves by their replica's number, and the second if its only
-replica has the workload's name: that is a Pod without an owner."""
+"""The values of a template's ``identity``.
+
+With NUMBER its programs know themselves by their replica's number. With OWN_NAME its only replica has the workload's name, as a
+Pod without an owner does.
+"""
 
 PROBES = ("startupProbe", "readinessProbe", "livenessProbe")
 
@@ -53,7 +57,7 @@ NAMING = ("hostname", "subdomain", "setHostnameAsFQDN")
 
 
 def expands_as_kubelet(template: Mapping[str, Any]) -> bool:
-    """True if each ``$$`` is one sign. The virtual node has done that for a Pod with ``once``."""
+    """True if ``$$`` in the template stands for one ``$``. For a Pod with ``once``, the virtual node has replaced it already."""
     return POD_RULES in template and not template.get("once")
 
 
@@ -63,8 +67,11 @@ def is_bare(spec: Obj) -> bool:
 
 
 class IgnoredFields:
-    """Keeps what means nothing here, by where it stood: in the object itself, its pods, their metadata, their containers by
-    name."""
+    """Keeps the fields that have no effect in Veil, by where they stood.
+
+    ``own`` has those of the object's own spec, ``metadata`` and ``pod`` those of its pod template, and ``containers`` those of
+    each container by name.
+    """
 
     def __init__(self) -> None:
         self.own: Obj = {}
@@ -82,6 +89,7 @@ class IgnoredFields:
         """Has the annotations that were written with the value that holds without them."""
 
     def text(self, own: str) -> str:
+        """Returns the annotation's JSON, with the object's own fields under the key ``own``; empty if nothing is kept."""
         parts = {own: self.own, "metadata": self.metadata, "pod": self.pod, "containers": self.containers, "wishes": self.wishes}
         parts |= {"datasets": self.datasets, "unread": self.unread, "defaults": self.defaults}
         parts = {name: part for name, part in parts.items() if part}
@@ -102,41 +110,56 @@ class IgnoredFields:
         return kept
 
 
-def is_as_it_is(name: str, value: Any) -> bool:
-    """True if a pod's field says what is so anyway."""
-    return value in _AS_IT_IS.get(name, ())
+def is_neutral(name: str, value: Any) -> bool:
+    """True if a pod's field has a value that changes nothing."""
+    return value in _NEUTRAL_VALUES.get(name, ())
 
 
-def taken(part: Obj, names: tuple[str, ...]) -> Obj:
+def pop_fields(part: Obj, names: tuple[str, ...]) -> Obj:
+    """Removes the fields with these ``names`` from ``part``, and returns them."""
     return {name: part.pop(name) for name in names if name in part}
 
 
 def template_of(template: Obj, kept: IgnoredFields, own: OwnPods) -> tuple[Obj, Obj]:
-    """Returns the placement and the template of a Workload, from what Kubernetes calls a template. That has the labels of
-    ``own``."""
-    said = template.get("metadata") or {}
-    metadata = {key: value for key, value in said.items() if key != "creationTimestamp"} if isinstance(said, dict) else {}
-    kept.metadata = taken(metadata, ("name", "namespace"))
+    """Returns a Workload's placement and template, from a Kubernetes pod template. Ignored fields go into ``kept``.
+
+    The labels of ``own`` are replaced by the pod template's.
+    """
+    written_metadata = template.get("metadata") or {}
+    metadata: Obj = dict(written_metadata) if isinstance(written_metadata, dict) else {}
+    metadata.pop("creationTimestamp", None)
+    kept.metadata = pop_fields(metadata, ("name", "namespace"))
     if isinstance(metadata.get("labels"), dict):
         metadata["labels"] = {name: value for name, value in metadata["labels"].items() if name != LABEL_WORKLOAD}
     metadata = {key: value for key, value in metadata.items() if value}
-    new: Obj = {"metadata": metadata} if metadata else {} if isinstance(said, dict) else {"metadata": said}
+    new: Obj = {}
+    if not isinstance(written_metadata, dict):
+        new["metadata"] = written_metadata  # malformed, and left for validation to report
+    elif metadata:
+        new["metadata"] = metadata
     if not isinstance(template.get("spec"), dict):
         return {}, new
     pod = dict(template["spec"])
-    ignored = {part: tuple(one for one in IGNORED[part] if not (pod.get("once") and once_field((one,)))) for part in IGNORED}
-    kept.pod = taken(pod, (*ignored["pod"], _STORED_ALONE, *(name for name, value in pod.items() if is_as_it_is(name, value))))
-    kept.pod |= taken(pod, tuple(name for name in NAMING if not (pod.get("once") and once_field((name,)))))
+    is_once = bool(pod.get("once"))
+
+    def without_once_fields(names: Iterable[str]) -> tuple[str, ...]:
+        """Leaves out the fields that a Pod with ``once`` keeps in its template."""
+        return tuple(name for name in names if not (is_once and once_field((name,))))
+
+    ignored = {part: without_once_fields(names) for part, names in IGNORED.items()}
+    neutral = [name for name, value in pod.items() if is_neutral(name, value)]
+    kept.pod = pop_fields(pod, (*ignored["pod"], _HOST_USERS, *neutral))
+    kept.pod |= pop_fields(pod, without_once_fields(NAMING))
     own = own._replace(labels=metadata.get("labels") or {})
-    placement, unheard = placement_of(pod, own)
-    kept.pod |= unheard
-    if placement.get("apart", []) != apart_of(unheard, own, wishes=False):
+    placement, kept_placement = placement_of(pod, own)
+    kept.pod |= kept_placement
+    if placement.get("apart", []) != apart_of(kept_placement, own, wishes=False):
         kept.wishes["apart"] = True
     for kind in ("containers", "initContainers"):
         if isinstance(pod.get(kind), list):
-            is_first = kind == "initContainers"
+            is_init = kind == "initContainers"
             pod[kind] = [
-                _container(item, kept, ignored["container"], is_first=is_first) if isinstance(item, dict) else item
+                _container(item, kept, ignored["container"], is_init=is_init) if isinstance(item, dict) else item
                 for item in pod[kind]
             ]
     if isinstance(pod.get("volumes"), list):
@@ -145,19 +168,20 @@ def template_of(template: Obj, kept: IgnoredFields, own: OwnPods) -> tuple[Obj, 
     return placement, new | pod
 
 
-def _container(container: Obj, kept: IgnoredFields, ignored: tuple[str, ...], *, is_first: bool) -> Obj:
+def _container(container: Obj, kept: IgnoredFields, ignored: tuple[str, ...], *, is_init: bool) -> Obj:
+    """Returns a container in Veil's form, and puts its ignored fields into ``kept``."""
     new = dict(container)
-    ignored_here = taken(new, ignored)
-    if is_first and not is_sidecar(container):
-        ignored_here |= taken(new, ("resources", "ports"))
+    ignored_here = pop_fields(new, ignored)
+    if is_init and not is_sidecar(container):
+        ignored_here |= pop_fields(new, ("resources", "ports"))
     if isinstance(context := new.get(_CONTEXT), dict):
         del new[_CONTEXT]
         new |= (ours := _our_context(context))
         if _shown_context(ours) != {_CONTEXT: context}:
             ignored_here[_CONTEXT] = context
     if isinstance(new.get("env"), list):
-        new["env"], asked = stand_ins.replaced(new["env"], kept.pod)
-        ignored_here |= {stand_ins.KEPT: asked} if asked else {}
+        new["env"], replaced_variables = stand_ins.replaced(new["env"], kept.pod)
+        ignored_here |= {stand_ins.KEPT: replaced_variables} if replaced_variables else {}
     if ignored_here and isinstance(container.get("name"), str):
         kept.containers[container["name"]] = ignored_here
     return new
@@ -178,7 +202,7 @@ def _shown_context(ours: Obj) -> Obj:
 
 
 def _in_capitals(names: Any) -> Any:
-    """Kubernetes' runtimes take capabilities in small letters, too. Anything but a list of texts is left to the schema."""
+    """Returns capabilities in capitals, as Kubernetes' runtimes accept small letters too. Other values are left to the schema."""
     return [name.upper() if isinstance(name, str) else name for name in names] if isinstance(names, list) else names
 
 
@@ -188,20 +212,22 @@ def pod_of(template: Obj, placement: Obj, own: OwnPods, kept: IgnoredFields) -> 
     pod.pop(POD_RULES, None)
     for kind in ("containers", "initContainers"):
         if kind in pod:
-            pod[kind] = [_shown_container(one, kept.containers.get(one["name"], {}), kept.pod) for one in pod[kind]]
+            pod[kind] = [
+                _shown_container(container, kept.containers.get(container["name"], {}), kept.pod) for container in pod[kind]
+            ]
     if "volumes" in pod:
         pod["volumes"] = [shown_volume(volume, kept.datasets) for volume in pod["volumes"]]
     return pod | shown(placement, own, kept.pod, wishes=bool(kept.wishes.get("apart")))
 
 
-def _shown_container(container: Obj, kept: Obj, of_pod: Obj) -> Obj:
-    """The securityContext has its author's spelling for as long as that means what is stored."""
+def _shown_container(container: Obj, kept: Obj, kept_pod: Obj) -> Obj:
+    """Returns a container in Kubernetes' form. Its securityContext is shown as written, if that still means what is stored."""
     new, kept = dict(container), dict(kept)
-    context, written = _shown_context(taken(new, (_CONTEXT, _READ_ONLY))), kept.pop(_CONTEXT, None)
+    context, written = _shown_context(pop_fields(new, (_CONTEXT, _READ_ONLY))), kept.pop(_CONTEXT, None)
     if isinstance(written, dict) and _shown_context(_our_context(written)) == context:
         context = {_CONTEXT: written}
-    if (asked := kept.pop(stand_ins.KEPT, None)) and "env" in new:
-        new["env"] = stand_ins.restored(new["env"], asked, of_pod)
+    if (replaced_variables := kept.pop(stand_ins.KEPT, None)) and "env" in new:
+        new["env"] = stand_ins.restored(new["env"], replaced_variables, kept_pod)
     return kept | new | context
 
 
@@ -210,7 +236,7 @@ def described(description: str, properties: Schema) -> Schema:
     return {"type": "object", "description": description, **({"properties": properties} if properties else {})}
 
 
-def nothing(ignored: Mapping[str, str]) -> Schema:
+def ignored_schemas(ignored: Mapping[str, str]) -> Schema:
     """Returns the schemas of fields that change nothing."""
     return {name: {"description": f"Has no effect{why and ': '}{why}."} for name, why in ignored.items()}
 
@@ -225,13 +251,13 @@ def template_schema(workload: Schema) -> Schema:
         del template[name]
     for kind in ("containers", "initContainers"):
         items = template[kind]["items"]
-        known = nothing(IGNORED["container"]) | items["properties"]
+        known = ignored_schemas(IGNORED["container"]) | items["properties"]
         context = known["securityContext"]
         known["securityContext"] = {**context, "properties": {**context["properties"], _READ_ONLY: known.pop(_READ_ONLY)}}
         template[kind] = {**template[kind], "items": {**items, "properties": known}}
     volume = template["volumes"]["items"]
     template["volumes"] = {**template["volumes"], "items": {**volume, "properties": {**volume["properties"], "csi": CSI_SCHEMA}}}
-    pod = nothing(IGNORED["pod"]) | {_STORED_ALONE: {"type": "boolean", "description": "Must be true, if given."}}
+    pod = ignored_schemas(IGNORED["pod"]) | {_HOST_USERS: {"type": "boolean", "description": "Must be true, if given."}}
     pod |= template | {"nodeSelector": placement["nodeSelector"]}
     pod["tolerations"] = {"type": "array", "description": placement["tolerations"]["description"], "items": {"type": "object"}}
     among = f"among the pods of this workload, by {', '.join(KEYS.values())}"
