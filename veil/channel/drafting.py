@@ -1,7 +1,11 @@
-"""Drafts a ledger's update from changes to objects, and checks the rows of another node's draft. Pure.
+"""Drafts the next update of a state channel's ledger from changes to objects, and checks another node's draft. Pure.
 
-Writer and home nodes compute rows by the same function from what each sees, so that a home node signs only for what was made of
-the newest state.
+A *ledger* has a row for each object of a namespace that is ahead of the chain (:mod:`veil.channel.ledger`). What the chain itself
+has is *anchored*. The ledger's *floor* is the highest generation that it has dropped. A channel on *standby* is used only while
+the chain stands (:mod:`veil.channel.standby`).
+
+The writer and the home nodes compute rows with the same function, each from its own view. So a home node signs only an update
+that was made from the newest state.
 """
 
 import hashlib
@@ -20,7 +24,7 @@ from veil.wire.channel import EVERY_BLOCK, LEDGER_ROWS_MAX, ROWS_MAX, Row, Updat
 from veil.wire.objects import KINDS, same_template
 
 KEPT_MAX = LEDGER_ROWS_MAX // 2
-"""Objects of a ledger from which on it forgets deleted ones."""
+"""A ledger with more rows than this drops those of deleted objects."""
 
 SKIPPED_MAX = 16_384
 """How many generations a new object may claim for its name from before the channel: a node may have to fill them."""
@@ -30,15 +34,15 @@ class View(Protocol):
     """What a node sees of objects (:class:`veil.store.projection.Projection`)."""
 
     def object(self, kind: int, object_id: ObjectId) -> ObjectRow | None:
-        """As it counts now, on the chain or in the channel."""
+        """Returns the object as it counts now, from the chain or from the channel."""
         ...
 
     def anchored_object(self, kind: int, object_id: ObjectId) -> ObjectRow | None:
-        """As the chain alone has it."""
+        """Returns the object as the chain alone has it."""
         ...
 
     def anchored_generation(self, kind: int, object_id: ObjectId) -> int:
-        """The last that the chain gave it, be it deleted since; 0 for none that is known."""
+        """Returns the object's last generation on the chain, even if it was deleted since; 0 if none is known."""
         ...
 
     def life_block(self, of: bytes) -> int:
@@ -48,7 +52,7 @@ class View(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class ObjectChange:
-    """What is wanted of one object."""
+    """Asks to create, change or delete one object."""
 
     kind: int
     object_id: ObjectId
@@ -67,7 +71,10 @@ class ObjectChange:
 def next_row(
     seen: ObjectRow | None, *, kind: int, object_id: ObjectId, envelope: bytes, generation: int, after: bytes, block: int
 ) -> Row:
-    """The object with its next ``envelope``, in the update that follows ``after`` (a digest)."""
+    """Returns the row for an object's next ``envelope``, in the update that follows the digest ``after``.
+
+    ``seen`` is the object as it is now. Its template's generation, block and seed stay unless the template changes.
+    """
     if seen is not None and envelope and same_template(seen.envelope, envelope):
         template = (seen.template_generation, seen.template_block, seen.template_block_hash)
     else:
@@ -86,8 +93,10 @@ def next_row(
 
 @dataclass(frozen=True, slots=True)
 class UpdateDraft:
-    """``update`` is None when nothing is left to do. ``outcomes``: what becomes of each change, in their order, once it
-    counts."""
+    """Holds a drafted update, which is None if no change applies.
+
+    ``outcomes`` has an item for each change, in their order: the generation that it gets once the update counts, or its error.
+    """
 
     update: Update | None
     outcomes: tuple[Generation | VeilError, ...]
@@ -96,9 +105,10 @@ class UpdateDraft:
 def draft(
     ledger: Ledger, changes: Sequence[ObjectChange], view: View, *, generation: int, block: int, standby: bool = False
 ) -> UpdateDraft:
-    """The next update of ``ledger`` with all of ``changes`` that fit to what there is. No object is in ``changes`` twice.
+    """Returns the next update of ``ledger``, with each change whose object is at the expected generation.
 
-    ``generation``: the series of its number. ``block``: the newest one.
+    No object may be in ``changes`` twice. ``generation`` is the series to which the update's number belongs, and ``block`` is the
+    newest block.
     """
     rows: list[Row] = []
     outcomes: list[Generation | VeilError] = []
@@ -121,9 +131,12 @@ def draft(
         outcomes.append(Generation(row.generation))
     if not rows:
         return UpdateDraft(None, tuple(outcomes))
-    left = {**ledger.rows, **{(row.kind, ObjectId(row.object_id)): row for row in rows}}
-    dropped = (_recorded if standby else _forgotten)(left, {(row.kind, ObjectId(row.object_id)) for row in rows}, view)
-    floor = max([ledger.floor, *(left.pop(key).generation for key in dropped)])
+    changed = {(row.kind, ObjectId(row.object_id)): row for row in rows}
+    remaining = {**ledger.rows, **changed}
+    dropped = _droppable_on_standby(remaining, changed, view) if standby else _droppable_deletions(remaining, changed, view)
+    floor = ledger.floor
+    for key in dropped:
+        floor = max(floor, remaining.pop(key).generation)
     update = Update(
         namespace=ledger.namespace,
         number=next_number(ledger.number, generation),
@@ -131,21 +144,24 @@ def draft(
         block=block,
         rows=tuple(rows),
         dropped=tuple(dropped),
-        state=state_of(floor, left.values()),
+        state=state_of(floor, remaining.values()),
     )
     return UpdateDraft(update, tuple(outcomes))
 
 
 def _next_generation(key: Key, used: int, ledger: Ledger, view: View, *, standby: bool) -> Generation:
-    """A standby channel has no use for the floor: it drops only what the chain has counted."""
+    """Returns an object's next generation. A standby channel ignores the floor: it drops only rows that the chain has."""
     if standby:
         return on_standby(ledger.rows[key].generation if key in ledger.rows else 0, max(used, view.anchored_generation(*key)))
     before = view.object(*key)
-    return in_channel(max(before.generation if before else 0, used, _last_in(ledger, key)))
+    return in_channel(max(before.generation if before else 0, used, _last_generation(ledger, key)))
 
 
 def _block_of(change: ObjectChange | Row, block: int, *, standby: bool) -> int:
-    """A deleted Demand needs no protection from a late transaction: a home node sweeps one that comes back."""
+    """Returns the block for a change's row. A deletion on standby gets EVERY_BLOCK, so that no late transaction undoes it.
+
+    A deleted Demand needs no such protection, because a home node removes one that comes back.
+    """
     return EVERY_BLOCK if standby and not change.envelope and change.kind != KINDS["Demand"] else block
 
 
@@ -161,21 +177,21 @@ def is_recorded(row: Row, view: View) -> bool:
     return row.template_block != EVERY_BLOCK or view.anchored_generation(*key) >= row.generation - 1
 
 
-def _recorded(rows: Mapping[Key, Row], changed: Collection[Key], view: View) -> list[Key]:
+def _droppable_on_standby(rows: Mapping[Key, Row], changed: Collection[Key], view: View) -> list[Key]:
     """Returns the objects to drop from a standby channel's ledger."""
     return list(islice((key for key, row in rows.items() if key not in changed and is_recorded(row, view)), ROWS_MAX))
 
 
-def _last_in(ledger: Ledger, key: Key) -> int:
-    """The last generation that the object may have had in the channel."""
+def _last_generation(ledger: Ledger, key: Key) -> int:
+    """Returns the highest generation that the object may have had in the channel."""
     return ledger.rows[key].generation if key in ledger.rows else ledger.floor
 
 
-def _forgotten(rows: Mapping[Key, Row], changed: Collection[Key], view: View) -> list[Key]:
-    """Deleted objects to drop from a ledger that has too many.
+def _droppable_deletions(rows: Mapping[Key, Row], changed: Collection[Key], view: View) -> list[Key]:
+    """Returns the deleted objects to drop from a ledger that has too many rows.
 
-    Their generations are the floor for every object that is new to it. So those with the lowest go: the registry would have to
-    fill what is below.
+    Their generations become the floor for every object that is new to the ledger. The lowest go first, because the registry would
+    have to fill the generations below the floor.
     """
     if len(rows) <= KEPT_MAX:
         return []
@@ -184,9 +200,9 @@ def _forgotten(rows: Mapping[Key, Row], changed: Collection[Key], view: View) ->
 
 
 def is_drafted(update: Update, ledger: Ledger, view: View, *, generation: int, standby: bool = False) -> bool:
-    """Whether ``update`` is what :func:`draft` makes of the same state.
+    """True if ``update`` is what :func:`draft` makes from the same state.
 
-    What the chain has changed since does not matter in it: there the chain's generation is the higher one, and counts.
+    A row is not checked if the chain has changed its object since: the chain's generation is then as high or higher, and counts.
     """
     if update.number != next_number(ledger.number, generation):
         return False
@@ -202,13 +218,16 @@ def is_drafted(update: Update, ledger: Ledger, view: View, *, generation: int, s
 
 
 def _may_drop(row: Row, view: View) -> bool:
-    """Whether its object is gone, for the chain as well."""
-    where = (row.kind, ObjectId(row.object_id))
-    return view.object(*where) is None and view.anchored_object(*where) is None
+    """True if the row's object is gone, on the chain as well."""
+    key = (row.kind, ObjectId(row.object_id))
+    return view.object(*key) is None and view.anchored_object(*key) is None
 
 
 def _is_next(row: Row, ledger: Ledger, block: int, view: View, *, standby: bool) -> bool:
-    """Of an object that is not there only the registry knows its last generation: any later one will do."""
+    """True if ``row`` is its object's next one.
+
+    For an object that does not exist, only the registry knows the last generation. So a higher one than expected passes, too.
+    """
     object_id = ObjectId(row.object_id)
     before, least = view.object(row.kind, object_id), _next_generation((row.kind, object_id), 0, ledger, view, standby=standby)
     if before is not None and row.generation != least:

@@ -11,7 +11,7 @@ from veil.processes.child import environment
 
 
 async def answer_of(module: str, request: Sequence[bytes], *, deadline_s: float) -> list[bytes]:
-    """Returns what ``python -m module`` answers to ``request``, both as frames. It ends with this call, whatever ends that.
+    """Sends ``request`` to ``python -m module``, and returns its answer, both as frames. The child never outlives this call.
 
     Raises DeadlineExceeded, and FheUnavailable with the last line that the child wrote to standard error.
     """

@@ -52,14 +52,14 @@ def satisfies(value: str | None, operator: str, values: Collection[str]) -> bool
 
 def by_labels(text: str) -> Callable[[Mapping[str, str]], bool]:
     """Returns a test of labels for a label selector. Raises InvalidInput, quoting the term that is not understood."""
-    _bounded(text)
+    _check_length(text)
     tests = [_label_term(term.strip()) for term in _terms(text)]
     return lambda labels: all(test(labels) for test in tests)
 
 
 def by_fields(text: str) -> Match:
     """Returns a test of objects for a field selector. Raises InvalidInput. A field that is missing equals the empty string."""
-    _bounded(text)
+    _check_length(text)
     tests = [_field_term(term) for term in _FIELD_TERM.findall(text)]
     return lambda obj: all(test(obj) for test in tests)
 
@@ -72,10 +72,10 @@ def selector(*, namespace: str = "", name: str = "", labels: str = "", fields: s
     if name:
         tests.append(lambda obj: obj["metadata"].get("name") == name)
     if labels:
-        of_labels = by_labels(labels)
+        test_labels = by_labels(labels)
         if mistyped := next(filter(_MISTYPED_LIST.search, _terms(labels)), None):  # a stored TaskPool may have one
             raise _no_label_term(mistyped)
-        tests.append(lambda obj: of_labels(obj["metadata"].get("labels") or {}))
+        tests.append(lambda obj: test_labels(obj["metadata"].get("labels") or {}))
     if fields:
         tests.append(by_fields(fields))
     return lambda obj: all(test(obj) for test in tests)
@@ -87,11 +87,11 @@ def fields_of(selector: str) -> list[str]:
 
 
 def lasting(fields: str) -> str:
-    """Returns the terms of a field selector that are about what never changes in an object."""
+    """Returns the terms of a field selector that test the name or the namespace, which never change in an object."""
     return ",".join(term for term in _FIELD_TERM.findall(fields) if re.match(r"metadata\.(name|namespace)[!=]", term))
 
 
-def _bounded(text: str) -> None:
+def _check_length(text: str) -> None:
     if len(text) > SELECTOR_MAX_CHARS:
         raise InvalidInput(f"a selector of {len(text)} characters, SELECTOR_MAX_CHARS is {SELECTOR_MAX_CHARS}")
 
@@ -108,19 +108,19 @@ def _terms(text: str) -> list[str]:
 
 
 def _label_term(term: str) -> Callable[[Mapping[str, str]], bool]:
-    if found := _SET.match(term):
-        key, wanted = found["key"], found["op"] == "in"
-        values = {value.strip() for value in found["values"].split(",")}
+    if match := _SET.match(term):
+        key, wanted = match["key"], match["op"] == "in"
+        values = {value.strip() for value in match["values"].split(",")}
         return lambda labels: (labels.get(key) in values) == wanted
-    if found := _EQUAL.match(term):
-        key, value, equal = found["key"], found["value"], found["op"] != "!="
+    if match := _EQUAL.match(term):
+        key, value, equal = match["key"], match["value"], match["op"] != "!="
         return lambda labels: (labels.get(key) == value) == equal
-    if found := _COMPARED.match(term):
-        key, bound, sign = found["key"], int(found["value"]), 1 if found["op"] == ">" else -1
+    if match := _COMPARED.match(term):
+        key, bound, sign = match["key"], int(match["value"]), 1 if match["op"] == ">" else -1
         return lambda labels: bool(_NUMBER.fullmatch(labels.get(key, ""))) and (int(labels[key]) - bound) * sign > 0
-    if found := _EXISTS.match(term):
-        key, there = found["key"], not found["not"]
-        return lambda labels: (key in labels) == there
+    if match := _EXISTS.match(term):
+        key, must_exist = match["key"], not match["not"]
+        return lambda labels: (key in labels) == must_exist
     raise _no_label_term(term)
 
 
@@ -129,16 +129,16 @@ def _no_label_term(term: str) -> InvalidInput:
 
 
 def _field_parts(term: str) -> re.Match[str]:
-    found = _FIELD.match(term)
-    if not found:
+    match = _FIELD.match(term)
+    if not match:
         raise InvalidInput(f"unable to parse the field selector {term!r}", hint="for example metadata.name=web")
-    return found
+    return match
 
 
 def _field_term(term: str) -> Match:
-    found = _field_parts(term)
-    path, value, equal = found["key"].split("."), _ESCAPED.sub(r"\1", found["value"]), found["op"] != "!="
-    is_unset = value in ("", _UNSET.get(found["key"]))
+    match = _field_parts(term)
+    path, value, equal = match["key"].split("."), _ESCAPED.sub(r"\1", match["value"]), match["op"] != "!="
+    is_unset = value in ("", _UNSET.get(match["key"]))
     return lambda obj: (is_unset if (present := dig(obj, path)) is None else _text(present) == value) == equal
 
 

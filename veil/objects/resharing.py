@@ -1,8 +1,11 @@
-"""Prepares the parts of a workload for another epoch's committee: the same figures, the same template, other share holders.
+"""Prepares a workload's sealed parts and its demand for the committee of another key epoch. Their plaintext stays the same.
 
-A home node holds the content keys, so it shares them again; the boxes stay as they are. A winner holds the figures and the
-template that it runs, so it can seal them under keys of its own, for the same home nodes. A demand goes with the content key of
-the figures in its epoch (:func:`veil.objects.sealing.encrypt_demand`).
+Two kinds of node can do that. A home node has the parts' content keys, so it only shares these keys with the new committee, and
+the ciphertexts stay. A node that runs a replica has the plaintext of the resources and the template, so it seals them under new
+keys, for the same home nodes.
+
+In both cases the new demand is made with the content key that the resources have in that epoch
+(:func:`veil.objects.sealing.encrypt_demand`).
 """
 
 from dataclasses import dataclass
@@ -21,14 +24,14 @@ Piece = Literal["resources", "template"]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SealedParts:
-    """Holds a workload's sealed parts as its envelope names them. ``template`` only of a confidential one."""
+    """Holds the sealed parts that a workload's envelope names. Only a confidential workload has a ``template``."""
 
     object_id: ObjectId
     envelope: Envelope
     resources: SealedPart
     template: SealedPart | None
     life: bytes
-    """The name of its namespace's life."""
+    """Tells its namespace from an earlier one of the same name (:mod:`veil.store.name_reuse`)."""
 
     @property
     def homes(self) -> tuple[PeerId, ...]:

@@ -1,8 +1,12 @@
-"""Tells apart the namespaces that have had one name: any account can create a deleted namespace again.
+"""Tells a namespace apart from earlier ones of the same name, because any account can create a deleted namespace again.
 
-A life lasts from a namespace's creation to its deletion, so a hand-over keeps it. What is sealed or stored in one life is bound
-to it. A name's first life needs no mark, and neither do lives that began while older nodes could take part: those would seal
-and store without it. Lowering the least version afterwards changes nothing, or an administrator could reopen a first life.
+A *life* lasts from a namespace's creation to its deletion; a hand-over to another owner does not end it. A *marked* life has a
+name of its own. All that is sealed or stored in it is bound to that life, so that a later owner cannot read an earlier one's
+data.
+
+A name's first life needs no mark. A life that began while older nodes could take part has none either, because these would seal
+and store without it. Once marks have begun, lowering the least version does not end them, or an administrator could reopen a
+first life.
 """
 
 from dataclasses import astuple, dataclass
@@ -15,9 +19,9 @@ from veil.wire.codec import sha256
 from veil.wire.policy import least_version_in
 
 _MARKS_BEGUN = b""
-"""The key of the row that is there once a policy has allowed only nodes that know lives."""
+"""LIVES has a row with this key once a policy has allowed only nodes that know lives."""
 
-_INSIDE = "substr(object_id, 1, 16) = ?"
+_IN_NAMESPACE = "substr(object_id, 1, 16) = ?"
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,9 +34,9 @@ class NamespaceLife:
     generation: int = 0
     """The Namespace's generation at its creation."""
     line: str = ""
-    """Ends the names of the folders with its claims. An owner that creates its namespace again keeps it, and its held data."""
+    """The suffix of the folders with its claims. An owner that creates its namespace again keeps it, and so its leftover data."""
     before: bytes | None = None
-    """The name of the life before, where the line was kept."""
+    """The name of the previous life, if this one has kept its ``line``."""
 
 
 def life_from(row: Row | None) -> NamespaceLife:
@@ -46,29 +50,32 @@ def _marks_lives(tables: Tables) -> bool:
 
 
 def note_policy(tables: Tables, policy: bytes, block: int) -> None:
-    """Has lives marked from ``block`` on, if ``policy`` allows only nodes that know them."""
+    """Marks all lives that begin from ``block`` on, if ``policy`` allows only nodes that know lives."""
     if compatibility.NAMESPACE_LIVES.is_in(least_version_in(policy)):
         tables.write(LIVES, (_MARKS_BEGUN, *astuple(NamespaceLife())), block=block)
 
 
 def note_creation(tables: Tables, created: ObjectRow, block: int) -> None:
-    """Begins the life of a Namespace. Another owner's held data ends here: its folders are named by nothing."""
+    """Begins a marked life for a Namespace that takes a deleted one's name.
+
+    Data that another owner has left behind becomes unreachable: its rows in DELETED go, and the new life has other folders.
+    """
     if created.generation == 1 or not _marks_lives(tables):
         return
     namespace = namespace_of(created.object_id)
     name = sha256(b"veil/life.1" + created.generation.to_bytes(8, "big") + created.envelope)
-    last, held = life_from(tables.read(LIVES, namespace)), tables.scan(DELETED, _INSIDE, namespace)
-    if _last_owners(held) == {created.owner}:
-        life = NamespaceLife(name, created.generation, last.line, last.name)
+    last_life, leftovers = life_from(tables.read(LIVES, namespace)), tables.scan(DELETED, _IN_NAMESPACE, namespace)
+    if _last_owners(leftovers) == {created.owner}:
+        life = NamespaceLife(name, created.generation, last_life.line, last_life.name)
     else:
         life = NamespaceLife(name, created.generation, f".{created.generation}")
-        for kind, object_id, *_ in held:
+        for kind, object_id, *_ in leftovers:
             tables.erase(DELETED, kind, object_id, block=block)
     tables.write(LIVES, (namespace, *astuple(life)), block=block)
     tables.write(LIFE_BLOCKS, (namespace, block), block=block)
 
 
 def _last_owners(deleted: list[Row]) -> set[str]:
-    """Returns whose namespace it was that left data behind last."""
+    """Returns who owned the namespace at the last deletion that left data behind, from its rows in DELETED."""
     last_s = max((at_s for *_, at_s, _ in deleted), default=0)
     return {owner for *_, at_s, owner in deleted if at_s == last_s}

@@ -1,9 +1,11 @@
 """Keeps the evidence for audits of placement rounds in files: transcripts by round, leaves by their hash.
 
-Kept for the cluster's retention and within a byte limit, the oldest go first. Files are the owner's alone (0600) and not sealed:
-a transcript holds ciphertexts, digests and signatures, the partials in it open to the decision that its coordinator and the
-committee know anyway, and the key that would seal it lies in the same directory. Each file begins with the digest of its
-content; one that does not have it is named and not used. Losing a file costs an audit, nothing else, so nothing is synced.
+Files stay for the cluster's retention and within a limit of bytes; the oldest go first. Each begins with the digest of its
+content, and a file that does not match it is reported and not used. Nothing is synced, because a lost file costs only an audit.
+
+Only the node's user can read the files (0600), and they are not sealed. A transcript holds ciphertexts, digests and signatures.
+Its partials open only to the decision, which the coordinator and the committee know anyway. And the key that would seal it lies
+in the same directory.
 """
 
 import logging
@@ -28,7 +30,7 @@ from veil.wire.signed import Signed
 log = logging.getLogger(__name__)
 
 TRANSCRIPT_RETENTION_S = ClusterPolicy().transcript_retention_s
-"""How long, where the cluster's policy does not say."""
+"""How long files are kept if the cluster's policy does not say."""
 
 TRANSCRIPTS_MAX_BYTES = 512 << 20
 """A member's transcript of a round with 64 candidates has about 1 MiB: some hundred of the largest rounds."""
@@ -46,7 +48,7 @@ class _Kept(NamedTuple):
 
 
 class Transcripts:
-    """Used from one thread. ``retention_s`` is asked at each look, because the policy may change."""
+    """Stores and finds the files, from one thread only. It calls ``retention_s`` each time, because the policy may change."""
 
     def __init__(
         self,
@@ -69,16 +71,16 @@ class Transcripts:
     def _load(self) -> None:
         try:
             self._directory.mkdir(parents=True, exist_ok=True, mode=0o700)
-            found = []
+            files = []
             for path in self._directory.iterdir():
                 if path.suffix == ".new":
                     path.unlink(missing_ok=True)
                 elif path.suffix in (".coordinator", ".member", ".takeover", ".leaf", ".signed"):
                     stat = path.stat()
-                    found.append((stat.st_mtime, path.name, _on_disk(stat.st_size)))
+                    files.append((stat.st_mtime, path.name, _on_disk(stat.st_size)))
         except OSError as error:
             raise _unavailable(self._directory, error) from error
-        for at_s, name, size_bytes in sorted(found):
+        for at_s, name, size_bytes in sorted(files):
             self._files[name] = _Kept(size_bytes, at_s)
             self._total_bytes += size_bytes
 
@@ -89,11 +91,11 @@ class Transcripts:
     # transcripts
 
     def keep(self, round: RoundId, role: Role, transcript: Transcript) -> None:
-        """Replaces an earlier one of the same round and role. Raises StorageUnavailable, LimitExceeded."""
+        """Stores a transcript, in place of an earlier one of that round and role. Raises StorageUnavailable, LimitExceeded."""
         self._write(_name(round, role), encode(transcript))
 
     def find(self, round: RoundId, role: Role) -> Transcript | None:
-        """None when it was never kept, or not for so long. Raises DigestMismatch for a damaged file, naming it."""
+        """Returns a transcript; None if it was never stored, or has been removed. Raises DigestMismatch for a damaged file."""
         return self._read(_name(round, role), _transcript_in)
 
     def keep_takeover(self, round: RoundId, takeover: Signed) -> None:
@@ -107,7 +109,10 @@ class Transcripts:
     # leaves
 
     def keep_leaf(self, leaf: Digest, bound: AnyBound) -> None:
-        """``leaf``: the leaf's hash in the log. What coordinators signed is kept beside the append. Raises StorageUnavailable."""
+        """Stores a placement's proof under the hash of its ``leaf``. Raises StorageUnavailable.
+
+        A proof by coordinators' signatures and one by the log's append have separate files.
+        """
         self._write(f"{leaf.hex()}.{'leaf' if isinstance(bound, Bound) else 'signed'}", encode(bound))
 
     def find_leaf(self, leaf: Digest) -> Bound | None:
@@ -121,7 +126,7 @@ class Transcripts:
     # files
 
     def prune(self) -> None:
-        """Remove what is older than the retention. Raises StorageUnavailable."""
+        """Removes the files that are older than the retention. Raises StorageUnavailable."""
         oldest_s = self._clock.now_s() - self._retention_s()
         while self._files and next(iter(self._files.values())).at_s < oldest_s:
             self._remove(next(iter(self._files)))

@@ -38,7 +38,7 @@ class SiteRefusal(NamedTuple):
     @property
     def reason(self) -> str:
         """Returns the reason of the node's Decline, such as ``ImageNotApproved image 1 dataset 1``."""
-        return self.rule.value + _numbered(" image {}", self.image) + _numbered(" dataset {}", self.dataset)
+        return self.rule.value + _format_index(" image {}", self.image) + _format_index(" dataset {}", self.dataset)
 
 
 UNNAMED = "a node"
@@ -61,16 +61,16 @@ _MORE = "; and more"
 
 def read_refusal(reason: str) -> SiteRefusal | None:
     """Returns the refusal in the reason of a Decline; None for any other reason."""
-    found = _REASON.fullmatch(reason)
-    return SiteRefusal(SiteRule(found[1]), _index(found[2]), _index(found[3])) if found else None
+    match = _REASON.fullmatch(reason)
+    return SiteRefusal(SiteRule(match[1]), _index(match[2]), _index(match[3])) if match else None
 
 
 def message_of(refusals: Iterable[tuple[str, SiteRefusal]]) -> str:
     """Returns the message for the refusals of these nodes, by their names: as many whole ones as an Instance has room for."""
-    clauses = [
-        f"{node} {_WORDS[one.rule]}{_numbered(' (image {})', one.image)}{_numbered(' (dataset {})', one.dataset)}"
-        for node, one in refusals
-    ]
+    clauses = []
+    for node, refusal in refusals:
+        image, dataset = _format_index(" (image {})", refusal.image), _format_index(" (dataset {})", refusal.dataset)
+        clauses.append(f"{node} {_WORDS[refusal.rule]}{image}{dataset}")
     more = ""
     while len(message := "; ".join(clauses) + more) > REASON_MAX_CHARS:
         clauses, more = clauses[:-1], _MORE
@@ -79,10 +79,14 @@ def message_of(refusals: Iterable[tuple[str, SiteRefusal]]) -> str:
 
 def refusals_in(message: str) -> list[tuple[str, SiteRefusal]]:
     """Returns the nodes' names and refusals: the inverse of :func:`message_of`."""
-    return [(one[1], SiteRefusal(_RULES[one[2]], _index(one[3]), _index(one[4]))) for one in _CLAUSE.finditer(message)]
+    refusals = []
+    for clause in _CLAUSE.finditer(message):
+        node, words, image, dataset = clause.groups()
+        refusals.append((node, SiteRefusal(_RULES[words], _index(image), _index(dataset))))
+    return refusals
 
 
-def _numbered(form: str, index: int | None) -> str:
+def _format_index(form: str, index: int | None) -> str:
     return "" if index is None else form.format(index + 1)
 
 

@@ -26,7 +26,7 @@ class Backend:
     closing: asyncio.Event
     """Is set when the server closes."""
     reset: watches.Signal = field(default_factory=watches.Signal)
-    """Is fired when ``caller.visible`` says something else than before."""
+    """Is fired when ``caller.visible`` admits other objects than before, which ends the watches."""
 
     def of(self, request: web.Request) -> "Backend":
         """Returns the backend for the request's user, whose ``closing`` is also set when the user's permission ends."""

@@ -50,10 +50,10 @@ def runs_of(request: JointRequest, directory: Path) -> int:
     if request.runs is not None:
         return request.runs
     unfinished = unfinished_terms(directory)
-    is_wanted = unfinished.has_twins if unfinished else request.all_read_twins
+    wants_twins = unfinished.has_twins if unfinished else request.all_read_twins
     return (
         TWIN_RUNS
-        if is_wanted and allows_twins(request.dealers, request.committee.peers, request.plan.threshold)
+        if wants_twins and allows_twins(request.dealers, request.committee.peers, request.plan.threshold)
         else RUNS_DEFAULT
     )
 
@@ -67,14 +67,14 @@ async def hold_jointly(request: JointRequest, site: DealerSite, *, out: Path) ->
     _check(request, site)
     committee, dealers = request.committee, len(request.dealers)
     plan = request.plan.for_committee(len(committee.peers))
-    asked = make_plan(request.epoch, len(committee.peers), plan.threshold, plan.circuits, plan.parameters)
-    decryptions_of(asked, dealers)
+    ceremony_plan = make_plan(request.epoch, len(committee.peers), plan.threshold, plan.circuits, plan.parameters)
+    decryptions_of(ceremony_plan, dealers)
     check_enough_agree(committee, plan.threshold)
     sealing_keys = committee.sealing_keys(request.epoch)
     with own_files(site) as files:
         await prepare(site, files, request.dealers)
         check_out(files, out)
-        mathematics = JointMathematics.of(asked, plan.encoding, sealing_keys, dealers)
+        mathematics = JointMathematics.of(ceremony_plan, plan.encoding, sealing_keys, dealers)
         terms = CeremonyTerms(
             version=__version__,
             epoch=request.epoch,
@@ -87,7 +87,7 @@ async def hold_jointly(request: JointRequest, site: DealerSite, *, out: Path) ->
             committee=committee.peers,
             sealing_keys=sealing_keys,
             determinism_class=PROBE_RESULTS[plan.parameters],
-            circuits=tuple((one.name, sha256(mathematics.terms.layout.client)) for one in asked.circuits),
+            circuits=tuple((circuit.name, sha256(mathematics.terms.layout.client)) for circuit in ceremony_plan.circuits),
         )
         task = DealerTask(terms=terms, committee=committee, names=request.dealers, mathematics=mathematics, out=out)
         epoch = await run_attempt(site, files, task, SystemRandom())

@@ -32,7 +32,7 @@ def apply_due(writer: Writer, now_s: int) -> None:
 
 
 def set_policy(writer: Writer, policy: bytes, now_s: int) -> None:
-    """Keeps the time of a policy that waits already, unless ``policy`` is weaker still."""
+    """Applies a new policy. What it weakens waits for a notice; a running notice keeps its end unless it weakens more."""
     in_force, waits_s = writer.policy(), _notice_s(writer)
     earlier = writer.end_notice(Announced.POLICY, b"")
     if waits_s and weakened(in_force, policy):
@@ -43,11 +43,11 @@ def set_policy(writer: Writer, policy: bytes, now_s: int) -> None:
 
 
 def set_decision_limit(writer: Writer, namespace: NamespaceId, limit: int, now_s: int) -> None:
-    """A namespace without a limit of its own has everybody's."""
-    row, everybodys, waits_s = writer.namespace(namespace), writer.namespace(EVERY_NAMESPACE).decision_limit, _notice_s(writer)
+    """Applies a namespace's limit, after a notice if it rises. A namespace without its own limit has EVERY_NAMESPACE's."""
+    row, default_limit, waits_s = writer.namespace(namespace), writer.namespace(EVERY_NAMESPACE).decision_limit, _notice_s(writer)
     writer.end_notice(Announced.DECISION_LIMIT, namespace)
-    after = limit if namespace == EVERY_NAMESPACE else limit or everybodys
-    if waits_s and raises_limit(row.decision_limit or everybodys, after):
+    new_limit = limit if namespace == EVERY_NAMESPACE else limit or default_limit
+    if waits_s and raises_limit(row.decision_limit or default_limit, new_limit):
         writer.put_notice(NoticeRow(what=Announced.DECISION_LIMIT, key=namespace, value=b"%d" % limit, due_s=now_s + waits_s))
     else:
         writer.put_namespace(replace(row, decision_limit=limit))

@@ -1,4 +1,9 @@
-"""Runs the circuit that an epoch names. These are all the programs that an evaluator has."""
+"""Runs the circuit that an epoch names, on encrypted numbers. These are all the programs that an evaluator has.
+
+The input is each candidate's *level*, of which the lowest wins (:mod:`veil.fhe.encoding`). The output is a row of encrypted bits
+that mark or order the candidates. :mod:`veil.fhe.circuits.spec` explains the shapes and profiles. With the ``flooded`` parameters
+a last, wide look-up reduces the noise of the bits.
+"""
 
 from veil.fhe.circuits import exact, tables
 from veil.fhe.circuits.choose import choose
@@ -31,7 +36,11 @@ def _by_scores(spec: CircuitSpec, scores: Numbers, finer: Numbers | None) -> Num
 
 
 def _marks(spec: CircuitSpec, parameters: Parameters, level: Numbers) -> Numbers:
-    """Multiplying makes outputs of the bits, with eight times their noise. That suffices where a wide look-up follows."""
+    """Returns the marks of a ``top`` circuit, in units of OUTPUT_STEP.
+
+    With ``flooded`` it scales the bits by multiplying. That gives eight times their noise, which is enough because a wide look-up
+    follows. Otherwise a look-up scales them.
+    """
     weight = OUTPUT_STEP // STEP if parameters == "flooded" else 1
     if spec.exact:
         bits = exact.top(level, spec.marks, weight=weight)

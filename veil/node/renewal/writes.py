@@ -1,4 +1,4 @@
-"""Makes a renewal's writes to the registry: by the role KEY_ADMIN, or in a founded cluster by this seat's vote."""
+"""Writes a key renewal's epochs to the registry: with the role KEY_ADMIN or, in a founded cluster, by a vote in the council."""
 
 from contextlib import suppress
 from dataclasses import astuple, dataclass
@@ -23,6 +23,7 @@ class RegistryWrites:
     projection: Projection
 
     def writers(self) -> list[PeerId]:
+        """Returns the nodes that may write: the organisations' seats in a founded cluster, else those of a KEY_ADMIN."""
         if self.projection.council():
             return list(seats_in(self.projection))
         holders = self.projection.roles().get(role_id("KEY_ADMIN"), ())
@@ -41,21 +42,31 @@ class RegistryWrites:
             await self.chain.activate_epoch(epoch)
 
     async def withdraw(self, epoch: Epoch) -> None:
-        """Takes back a vote for its activation first: with both calls made, the cluster would have no keys."""
+        """Votes to retire a prepared epoch, unless the council has activated it.
+
+        It first takes back its own vote for the activation: if both calls were made, the cluster would have no keys.
+        """
         address = self.projection.council()
         assert address is not None
         council = Council(self.chain, address)
         activation = council.registry_call("activateEpoch", epoch)
         if await council.voter_of(self.chain.operator) in (await council.tally(activation)).votes:
             await council.withdraw_vote(activation)
-        if not (await council.tally(activation)).round:
+        was_activated = (await council.tally(activation)).round > 0
+        if not was_activated:
             await self._vote(address, "retireEpoch", epoch)
 
     async def _vote(self, address: Address, function: str, *args: Any) -> None:
-        """Repeats a vote only to have it counted again: a departure can turn the standing votes into a majority."""
+        """Votes for a call to the registry, unless the council has made it, or this node's vote stands and waits for others.
+
+        It repeats a vote that has a majority, to have it counted again: a member's departure can turn standing votes into one.
+        """
         council = Council(self.chain, address)
-        tally = await council.tally(call := council.registry_call(function, *args))
-        stands = await council.voter_of(self.chain.operator) in tally.votes and len(tally.votes) < tally.needed
-        if not tally.round and not stands:
+        call = council.registry_call(function, *args)
+        tally = await council.tally(call)
+        has_voted = await council.voter_of(self.chain.operator) in tally.votes
+        waits_for_others = has_voted and len(tally.votes) < tally.needed
+        was_made = tally.round > 0
+        if not was_made and not waits_for_others:
             with suppress(Conflict):  # other votes have just made the call
                 await council.vote(call)

@@ -1,4 +1,8 @@
-"""Adds the count of lent and borrowed hours to the node, and answers `veil usage` for its whole organisation."""
+"""Counts the hours that this node lends and borrows, and answers `veil usage` for its whole organisation.
+
+A report asks each of the organisation's nodes for its sums. The period is cut into steps, whose boundaries are the ``edges``, in
+Unix milliseconds. ``counted_ms`` says up to when a machine's hours are known; one that is *behind* is reported as missing.
+"""
 
 import asyncio
 import logging
@@ -31,7 +35,7 @@ ORDERS_REST_S = 0.5
 SUMS_DEADLINE_S = 3 * FETCH_S
 
 PEAKS_KEPT_MS = 400 * DAY_MS
-"""How late a lender can still report."""
+"""How long the peaks of what a namespace has ordered are kept, and so how late a lender can still report its hours."""
 
 
 class UsageCapability(Capability):
@@ -94,7 +98,7 @@ class UsageCapability(Capability):
         }
 
     async def _record_of(self, machine: PeerId, edges: tuple[int, ...]) -> tuple[Record, dict[PeerId, int]]:
-        """Returns a machine's record, and up to when it has the hours of each machine that it lacks some of."""
+        """Returns a machine's record, and for each machine that is behind in it, up to when its hours are counted."""
         try:
             if machine == self._peer:
                 sums = await self._sums(edges)
@@ -137,7 +141,7 @@ class UsageCapability(Capability):
         return former
 
     def _note_departures(self) -> list[tuple[NodeRow, int]]:
-        """Returns each node that has left, with the time at which this one has first seen that."""
+        """Returns each node that has left, with the time at which this node first saw that. It journals new departures."""
         counters, departures = self._journal.counters, []
         for node in self._state.projection.nodes():
             if node.proven and node.status in ("Leaving", "Gone"):

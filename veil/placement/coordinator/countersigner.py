@@ -1,11 +1,13 @@
-"""This node signs, as one of a shard's coordinators, that a replica is bound to a node ahead of the append.
+"""Signs, as one of a shard's coordinators, that a replica is bound to a node before its leaf is appended to the chain's log.
 
-Two signatures make a binding, so the rule is each signer's own: in one term one leaf for a replica, and the journal has it before
-the signature leaves the node. Another one follows only when the signer itself has given the first one's holder up. A node that
-signs for another coordinator looks for itself whether the committee has decided so.
+Two coordinators' signatures make a binding, so each signer enforces the rules by itself:
 
-While the chain stands no term ends, and no append is a way out. Then a leaf is also over once its holder has stopped, or was not
-heard for a lease since the signature and since this node's start.
+- In one term it signs one leaf for a replica. It signs another only after it has itself given up the first leaf's holder.
+- It writes the leaf to its journal before the signature leaves the node.
+- Before it signs for another coordinator, it checks that the committee has decided so.
+
+While the chain stands, no term ends and nothing can be appended. The signer then also replaces a leaf whose holder has stopped,
+or has been silent for a lease since both the signature and this node's start.
 """
 
 import logging
@@ -30,27 +32,32 @@ log = logging.getLogger(__name__)
 
 
 class Countersigner:
+    """Signs leaves for this node's own rounds, and checks and signs those of the shard's other coordinators."""
+
     def __init__(self, local: Local, signed: SignedLeafRecord, leases: LeaseTable) -> None:
         self.local = local
         self._signed = signed
         self._leases = leases
         self._began_s = local.now()
-        self._unheard: dict[ReplicaKey, tuple[Digest, float]] = {}
+        self._awaiting_renewal: dict[ReplicaKey, tuple[Digest, float]] = {}
         """The signed leaves whose winners have not renewed yet, and until when they may."""
 
     def note_renewal(self, leaf: Leaf) -> None:
         """Notes that the winner of a signed leaf has renewed, so the lease table tracks it from now on."""
-        if (key := key_of(leaf)) in self._unheard and self._unheard[key][0] == hash_of(leaf):
-            del self._unheard[key]
+        if (key := key_of(leaf)) in self._awaiting_renewal and self._awaiting_renewal[key][0] == hash_of(leaf):
+            del self._awaiting_renewal[key]
 
     def is_taken(self, key: ReplicaKey) -> bool:
         """True if a node holds the replica by signatures, or may be about to."""
         lease = self._leases.get(key)
-        is_awaited = key in self._unheard and self.local.now() < self._unheard[key][1]
+        is_awaited = key in self._awaiting_renewal and self.local.now() < self._awaiting_renewal[key][1]
         return is_awaited or (lease is not None and not (lease.moving and isinstance(lease.bound, Bound)))
 
     def sign(self, shard: Shard, after: int, leaves: Sequence[Leaf]) -> Countersignature | None:
-        """Signs ``leaves`` in the present term: all of them or, where it returns None, none."""
+        """Signs all ``leaves`` in the present term, and returns the statement; None if it may not sign one of them, or cannot.
+
+        ``after`` is the shard's last append that the leaves' coordinator has taken into account.
+        """
         term, hashes = self.local.ranking.term(), [hash_of(leaf) for leaf in leaves]
         now, lease_s = self.local.now(), self.local.settings.lease_s
         by_key = dict(zip(map(key_of, leaves), hashes, strict=True))
@@ -63,12 +70,12 @@ class Countersigner:
             return None
         if not is_recorded:
             return None
-        self._unheard = {key: entry for key, entry in self._unheard.items() if now < entry[1]}
-        self._unheard |= {key: (leaf_hash, now + lease_s) for key, leaf_hash in by_key.items()}
+        self._awaiting_renewal = {key: entry for key, entry in self._awaiting_renewal.items() if now < entry[1]}
+        self._awaiting_renewal |= {key: (leaf_hash, now + lease_s) for key, leaf_hash in by_key.items()}
         return Countersignature(shard=shard, term=term, after=after, root=root_of(hashes))
 
     def on_countersign(self, sender: PeerId, request: Countersign | MarkCountersign) -> Effects:
-        """Signs another coordinator's leaves. A refusal is silence: then they wait for their append."""
+        """Checks and signs another coordinator's leaves. A refusal sends no answer, and the leaves then wait for their append."""
         try:
             opened = self._check(sender, request)
         except (Untrusted, FheUnavailable) as error:

@@ -12,11 +12,11 @@ class Counters:
         self._database = database
 
     def next(self, name: str) -> int:
-        """The next number, 1 the first time."""
+        """Returns the next number, which is 1 the first time."""
         return self.reserve(name, 1)
 
     def reserve(self, name: str, count: int) -> int:
-        """The first of ``count`` numbers in a row that are the caller's."""
+        """Reserves ``count`` consecutive numbers for the caller, and returns the first."""
         assert count > 0, "nothing to reserve"
         with transaction(self._database) as database:
             value = self.value(name)
@@ -24,13 +24,13 @@ class Counters:
         return value + 1
 
     def raise_to(self, name: str, value: int) -> None:
-        """Have the next number be over ``value``; changes nothing when it is already."""
+        """Raises the counter to ``value``, unless it is that high already."""
         with transaction(self._database) as database:
             if value > self.value(name):
                 database.execute("INSERT OR REPLACE INTO counters VALUES (?, ?)", (name, value))
 
     def value(self, name: str) -> int:
-        """The highest number given out or reserved; 0 for none."""
+        """Returns the highest number that was given out or reserved; 0 for none."""
         row = self._database.execute("SELECT value FROM counters WHERE name=?", (name,)).fetchone()
         return row[0] if row else 0
 

@@ -1,4 +1,4 @@
-"""Transactions that were signed and are not known to be in a block: sent again, byte for byte, after a restart."""
+"""Keeps signed transactions until they are known to be in a block, so that a restarted node sends the same bytes again."""
 
 import sqlite3
 from dataclasses import dataclass
@@ -20,7 +20,7 @@ class PendingTransactions:
         self._database = database
 
     def put(self, transaction_: PendingTransaction) -> None:
-        """Written before it is sent."""
+        """Records a transaction. The caller does that before it sends it."""
         row = (transaction_.id, transaction_.description, transaction_.raw)
         with transaction(self._database) as database:
             database.execute("INSERT OR REPLACE INTO pending VALUES (?, ?, ?)", row)
@@ -29,6 +29,6 @@ class PendingTransactions:
         return [PendingTransaction(*row) for row in self._database.execute("SELECT * FROM pending ORDER BY id")]
 
     def remove(self, id: str) -> None:
-        """Not there = done."""
+        """Forgets a transaction, if it is there."""
         with transaction(self._database) as database:
             database.execute("DELETE FROM pending WHERE id=?", (id,))
