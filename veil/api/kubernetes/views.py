@@ -21,6 +21,7 @@ from veil.api.ports import Caller
 from veil.client.kinds import (
     CONTROLLERREVISIONS,
     CORE_NODES,
+    DAEMONSETS,
     DEPLOYMENTS,
     ENDPOINTS,
     ENDPOINTSLICES,
@@ -74,8 +75,10 @@ def _served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
         return with_defaults(shown)
     if kind is BARE_POD:
         return _without_instance(obj)
-    if kind.resource == JOBS:  # programs read a status as soon as they have created it
-        return with_defaults(with_uid_labels(jobs.job_of({"status": {}} | obj, _succeeded(obj, store)), obj))
+    if kind.resource in (JOBS, DEPLOYMENTS, STATEFULSETS, DAEMONSETS):  # programs read a status as soon as they have created it
+        obj = {"status": {}} | obj
+    if kind.resource == JOBS:
+        return with_defaults(with_uid_labels(jobs.job_of(obj, _succeeded(obj, store)), obj))
     if kind.resource == CORE_NODES:
         return core_node(obj)
     if kind.resource == REPLICASETS:

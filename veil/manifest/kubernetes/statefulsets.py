@@ -183,7 +183,7 @@ def _texts(given: object) -> dict[str, str]:
 def status_of(workload: Obj) -> Obj:
     """Returns what `kubectl get statefulsets` and `kubectl rollout status` look at. The API adds the revisions."""
     status = workload["status"] or {}
-    shown = {key: value for key, value in status.items() if key not in ("data", "restoring", "byClaims")}
+    shown = {"replicas": 0} | {key: value for key, value in status.items() if key not in ("data", "restoring", "byClaims")}
     return shown | {"availableReplicas": available_of(status), "currentReplicas": int(status.get("updatedReplicas", 0))}
 
 

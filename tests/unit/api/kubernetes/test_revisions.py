@@ -6,7 +6,7 @@ import pytest
 
 from tests.doubles.api import FakeNode, a_workload, an_instance
 from veil.client.api import ApiClient
-from veil.client.kinds import CONTROLLERREVISIONS, DEPLOYMENTS, PODS, REPLICASETS, STATEFULSETS
+from veil.client.kinds import CONTROLLERREVISIONS, DAEMONSETS, DEPLOYMENTS, PODS, REPLICASETS, STATEFULSETS, Resource
 from veil.client.rollouts import revisions_in
 from veil.objects import revisions
 from veil.rollout.names import TEMPLATE_GENERATION
@@ -77,3 +77,25 @@ async def test_a_daemonsets_revision_has_the_label_of_its_pods(served: FakeNode,
     rolled_out(served, "ab", ["hello-1-0", "hello-2-1"], everyNode=True)
     listed = (await client.list(CONTROLLERREVISIONS, "default"))["items"]
     assert [await selected(client, revision["metadata"]["labels"]) for revision in listed] == [["hello-1-0"], ["hello-2-1"]]
+
+
+@pytest.mark.parametrize(
+    ("resource", "spec", "required"),
+    [
+        (DEPLOYMENTS, {}, set()),
+        (STATEFULSETS, {"ordered": True}, {"replicas"}),
+        (
+            DAEMONSETS,
+            {"everyNode": True},
+            {"currentNumberScheduled", "desiredNumberScheduled", "numberMisscheduled", "numberReady"},
+        ),
+    ],
+)
+async def test_a_workload_has_a_status_before_its_controller_has_written_one(
+    served: FakeNode, client: ApiClient, resource: Resource, spec: Obj, required: set[str]
+) -> None:
+    """Kubernetes' client for Python refuses a status without the required fields, and programs do not expect None."""
+    served.store.put({part: value for part, value in a_workload(**spec).items() if part != "status"})
+    status = (await client.get(resource, "hello", "default"))["status"]
+    assert required <= status.keys()
+    assert "observedGeneration" not in status, "`kubectl rollout status` still waits"
