@@ -70,7 +70,7 @@ def test_two_members_share_one_stream(monkeypatch, shared):
                 await stack.enter_async_context(member.host.run(sites.LISTEN))
             nursery = await stack.enter_async_context(trio.open_nursery())
             for member in members:
-                member.heartbeat.allow({other.peer for other in members}, {})
+                member.heartbeat.allow({other.peer for other in members}, {}, frozenset())
                 nursery.start_soon(member.heartbeat.run)
             await trio.sleep(0.1)
             for number, member in enumerate(members):
@@ -103,7 +103,7 @@ def test_membership_leaves_a_neighbour_once_there_is_a_direct_connection():
                 await stack.enter_async_context(member.host.run(sites.LISTEN))
             nursery = await stack.enter_async_context(trio.open_nursery())
             for member in members:
-                member.heartbeat.allow({other.peer for other in members}, {})
+                member.heartbeat.allow({other.peer for other in members}, {}, frozenset())
                 nursery.start_soon(member.heartbeat.run)
             for member in (b, a):
                 await between.host.dial(member.peer, *member.host.addresses())
