@@ -5,6 +5,7 @@ import asyncio
 import pytest
 
 from tests.unit.placement.simulator.cluster import Cluster
+from veil.mesh.ports import PeerState
 from veil.placement.rules.policies import Traits
 from veil.wire.placement.rounds import InstanceStatus
 from veil.wire.steering import Steering
@@ -67,6 +68,7 @@ async def test_a_node_whose_number_went_to_another_runs_no_second_time(tmp_path)
     async with Cluster(tmp_path) as cluster:
         workload, first, away = await succeeded_on_every_node(cluster)
         await away.kill()
+        cluster.network.set_state(away.peer, PeerState.DEAD)  # it may be the coordinator, and then another has to stand in
         await cluster.until(lambda: set(cluster.holders(first)) - {away.number}, 300)
         await away.revive()
         await cluster.scale(workload, 3)
