@@ -39,7 +39,16 @@ from veil.wire.codec import decode, encode, sha256
 from veil.wire.network_policies import CLOSED
 from veil.wire.objects import KINDS, namespace_id
 from veil.wire.peers.patches import patched
-from veil.wire.peers.services import NamedService, PreparedAnswer, ServicesAnswer, ServicesPatch, ServicesQuestion, encoded_patch
+from veil.wire.peers.services import (
+    PADDED_BYTES,
+    SMALL_PADDED_BYTES,
+    NamedService,
+    PreparedAnswer,
+    ServicesAnswer,
+    ServicesPatch,
+    ServicesQuestion,
+    encoded_patch,
+)
 from veil.wire.signed import Signed
 
 log = logging.getLogger(__name__)
@@ -434,7 +443,9 @@ class ServiceDirectory:
             return encoded_patch(None, None)
         namespace, numbers = question.namespace, self._projection.address_blocks()
         blocks = tuple(sorted(numbers[peer] for peer in self._holders.runners_of(namespace) if peer in numbers))
-        return encoded_patch(self._names.patch(namespace, question.known), self._ticket(namespace, sender), blocks)
+        node = self._projection.members().get(sender)
+        padded_bytes = SMALL_PADDED_BYTES if node is not None and node.is_small else PADDED_BYTES
+        return encoded_patch(self._names.patch(namespace, question.known), self._ticket(namespace, sender), blocks, padded_bytes)
 
     async def _serve_whole(self, sender: PeerId, payload: bytes) -> bytes:
         question = decode(payload, ServicesQuestion)

@@ -53,6 +53,9 @@ CLIENT_MAX_CHARS = 45
 PADDED_BYTES = 1024
 """An answer's size is a multiple of it, and so tells little of what is in it."""
 
+SMALL_PADDED_BYTES = 64
+"""The same for a small member, which pays for each byte. Its line shows when the namespace's names change."""
+
 NAMED_MAX = 2 * SERVICE_PORTS_MAX
 """How many names of ports one service may have."""
 
@@ -146,10 +149,12 @@ class ServicesPatch(Message, frozen=True, tag="veil/services-patch.1"):
     padding: Annotated[bytes, Meta(max_length=2 * PADDED_BYTES)] = b""
 
 
-def encoded_patch(patch: Patch | None, ticket: Signed | None, blocks: tuple[int, ...] = ()) -> bytes:
-    """Returns a ServicesPatch, with the padding that makes its size a multiple of PADDED_BYTES. Raises LimitExceeded."""
+def encoded_patch(
+    patch: Patch | None, ticket: Signed | None, blocks: tuple[int, ...] = (), padded_bytes: int = PADDED_BYTES
+) -> bytes:
+    """Returns a ServicesPatch, with the padding that makes its size a multiple of ``padded_bytes``. Raises LimitExceeded."""
     data = encode(ServicesPatch(patch=patch, ticket=ticket, blocks=blocks)).removesuffix(canonical(b""))
-    return data + _padding(len(data))
+    return data + _padding(len(data), padded_bytes)
 
 
 class ServiceTicket(Message, frozen=True, tag="veil/service-ticket.1"):
@@ -300,10 +305,10 @@ class PreparedAnswer:
         return data + _padding(len(self._head) + len(data))
 
 
-def _padding(before_bytes: int) -> bytes:
+def _padding(before_bytes: int, padded_bytes: int = PADDED_BYTES) -> bytes:
     """Returns the last field of an answer whose other fields take ``before_bytes``."""
-    least = before_bytes + len(canonical(bytes(PADDED_BYTES)))
-    return canonical(bytes(PADDED_BYTES + -least % PADDED_BYTES))
+    least = before_bytes + len(canonical(bytes(padded_bytes)))
+    return canonical(bytes(padded_bytes + -least % padded_bytes))
 
 
 def _policy_pieces(policies: EncodedPolicies | None) -> list[bytes]:

@@ -1,6 +1,7 @@
 """A node that has a recent answer about names gets what differs, and ends with what the whole answer says."""
 
 import asyncio
+from dataclasses import replace
 from pathlib import Path
 from random import Random
 
@@ -169,6 +170,16 @@ async def test_a_change_among_many_names_takes_no_more_bytes_than_none(asking: A
     scene.ready(1, scene.world.identity.peer_id)
     await asyncio.sleep(LISTED_S)
     assert await asking.ask() == unchanged == [(SERVICES, 2 * PADDED_BYTES)]
+    await asking.check()
+
+
+async def test_a_small_member_gets_little_padding(asking: Asking, monkeypatch: pytest.MonkeyPatch) -> None:
+    projection, asker = asking.scene.world.projection, asking.scene.world.other.peer_id
+    members = projection.members()
+    monkeypatch.setattr(projection, "members", lambda: {**members, asker: replace(members[asker], is_small=True)})
+    await asking.ask()
+    ((_, size),) = await asking.ask()
+    assert size < PADDED_BYTES / 2
     await asking.check()
 
 
