@@ -25,7 +25,7 @@ class CommandClient(BlockingClient):
         try:
             return super().send(call)
         except VeilError as error:
-            namespace = found[1] if (found := _NAMESPACE.search(call.path)) else ""
+            namespace = match[1] if (match := _NAMESPACE.search(call.path)) else ""
             if namespace != self._config.namespace:  # a manifest can name it too
                 error.hint = in_namespace(error.hint, namespace)
             if not isinstance(error, NotFound):

@@ -1,4 +1,4 @@
-"""Implements `veil completion`: what a shell needs to complete commands and options."""
+"""Implements `veil completion`, which prints the script that lets a shell complete commands and options."""
 
 import click
 
@@ -13,6 +13,6 @@ def completion(shell: str) -> None:
 
     from veil.cli.main import veil
 
-    found = get_completion_class(shell)
-    assert found is not None
-    click.echo(found(veil, {}, "veil", "_VEIL_COMPLETE").source())
+    completion_class = get_completion_class(shell)
+    assert completion_class is not None
+    click.echo(completion_class(veil, {}, "veil", "_VEIL_COMPLETE").source())

@@ -40,9 +40,9 @@ def instances(context: click.Context, parameter: click.Parameter, incomplete: st
 
 
 def _names(context: click.Context, resource: "Resource") -> list[str]:
-    """Raises VeilError."""
-    given = context.find_root().params
-    connection = NodeConnection(given.get("kubeconfig"), given.get("context") or "")
-    where = connection.namespace(context.params.get("namespace") or "") if resource.namespaced else ""
+    """Returns the names of the node's objects of one kind. Raises VeilError."""
+    global_options = context.find_root().params
+    connection = NodeConnection(global_options.get("kubeconfig"), global_options.get("context") or "")
+    namespace = connection.namespace(context.params.get("namespace") or "") if resource.namespaced else ""
     with connection.client() as client:
-        return [item["metadata"]["name"] for item in client.list(resource, where)["items"]]
+        return [item["metadata"]["name"] for item in client.list(resource, namespace)["items"]]

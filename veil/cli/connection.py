@@ -16,14 +16,14 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 
 class NodeConnection:
-    """Holds what the global options say; the commands that need a node open it."""
+    """Holds the global options that select a node. A command that needs the node gets its client here."""
 
     def __init__(self, kubeconfig: Path | None, context: str) -> None:
         self._path = kubeconfig
         self._context = context
         self._config: KubeConfig | None = None
         self._warned: set[str] = set()
-        self._warning = Lock()
+        self._warned_lock = Lock()
         self._given_namespace = ""
 
     @property
@@ -48,18 +48,18 @@ class NodeConnection:
         return CommandClient(self.config(), warn=self._warn)
 
     def _warn(self, text: str) -> None:
-        """What the node says of many objects is printed once."""
+        """Prints a warning of the node once, even if the node repeats it for many objects."""
         from veil.cli.hints import in_namespace
         from veil.cli.output import print_warning
 
-        with self._warning:
+        with self._warned_lock:
             is_new = text not in self._warned
             self._warned.add(text)
         if is_new:
             print_warning(in_namespace(text, self._given_namespace))
 
     def namespace(self, given: str) -> str:
-        """Returns ``given``, or the context's."""
+        """Returns ``given``, or the namespace of the kubeconfig's context if ``given`` is empty."""
         self._given_namespace = given
         return given or self.config().namespace
 
@@ -80,7 +80,7 @@ def selector_option(function: F) -> F:
 
 
 def parse_duration(text: str) -> float:
-    """Returns seconds of a text such as 90, 30s, 5m, 1h, 500ms. Raises ConfigInvalid."""
+    """Returns the seconds of a duration such as 90, 30s, 5m, 1h or 500ms. Raises ConfigInvalid."""
     from veil.errors import ConfigInvalid, InvalidInput
     from veil.kube_rules import duration
 
@@ -108,9 +108,9 @@ def refuse_beside_names(wanted: list[tuple[Any, str]], options: dict[str, object
     """Raises ConfigInvalid if objects are named and one of the selecting ``options`` is set: it would have no effect."""
     from veil.errors import ConfigInvalid
 
-    given = [option for option, value in options.items() if value]
-    if given and any(name for _, name in wanted):
-        raise ConfigInvalid(f"{given[0]} cannot be combined with names", hint=f"leave out the names, or {given[0]}")
+    set_options = [option for option, value in options.items() if value]
+    if set_options and any(name for _, name in wanted):
+        raise ConfigInvalid(f"{set_options[0]} cannot be combined with names", hint=f"leave out the names, or {set_options[0]}")
 
 
 def names_of(words: tuple[str, ...], *, kind_needed: bool = False) -> list[tuple[Any, str]]:
@@ -127,9 +127,9 @@ def names_of(words: tuple[str, ...], *, kind_needed: bool = False) -> list[tuple
         except ConfigInvalid as error:
             raise ConfigInvalid(error.message, hint=f"{error.hint}; for a workload write workload/{words[0]}") from None
     if any("/" in word for word in words):
-        wrong = [word for word in words if word.count("/") != 1 or word.endswith("/")]
-        if wrong:
-            raise ConfigInvalid(f"{wrong[0]!r} is not kind/name", hint="write either `kind name…` or `kind/name kind/name…`")
+        malformed = [word for word in words if word.count("/") != 1 or word.endswith("/")]
+        if malformed:
+            raise ConfigInvalid(f"{malformed[0]!r} is not kind/name", hint="write either `kind name…` or `kind/name kind/name…`")
         return [(find(kind), name) for kind, name in (word.split("/") for word in words)]
     kinds, names = words[0].split(","), words[1:]
     return [(find(kind), name) for kind in kinds for name in (names or ("",))]

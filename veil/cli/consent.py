@@ -23,7 +23,7 @@ FETCH_PATIENCE_S = 15
 
 
 class _WholeDigest(click.ParamType[Digest]):
-    """All 64 digits: a publisher can search for an epoch whose digest only begins alike."""
+    """Accepts a digest only with all 64 digits, because a publisher can search for an epoch whose digest begins alike."""
 
     name = "digest"
 
@@ -34,14 +34,14 @@ class _WholeDigest(click.ParamType[Digest]):
 
 
 _digest_argument = click.argument("digest", type=_WholeDigest())
-_one_option = click.option(
+_one_organisation_option = click.option(
     "--allow-one-organisation", "allow_one", is_flag=True, help="agree even if one organisation alone can then decrypt everything"
 )
 
 
 @click.command(short_help="agree to a published epoch")
 @_digest_argument
-@_one_option
+@_one_organisation_option
 @output_option
 @directory_option
 def consent(digest: Digest, allow_one: bool, output: str, directory: Path) -> None:
@@ -59,7 +59,7 @@ def consent(digest: Digest, allow_one: bool, output: str, directory: Path) -> No
 
 @click.command(short_help="use an epoch without the committee's consent")
 @_digest_argument
-@_one_option
+@_one_organisation_option
 @output_option
 @directory_option
 def accept(digest: Digest, allow_one: bool, output: str, directory: Path) -> None:
@@ -76,7 +76,10 @@ def accept(digest: Digest, allow_one: bool, output: str, directory: Path) -> Non
 
 
 def consent_as_dealer(epoch: "KeyEpoch", projection: "Projection", directory: Path) -> None:
-    """Records the consent of the operator that has just made ``epoch``, unless that needs its explicit word."""
+    """Records the consent of the operator that has just made ``epoch``.
+
+    If that consent needs --allow-one-organisation, it prints a warning instead.
+    """
     from veil.wire.codec import digest
 
     try:
@@ -115,8 +118,8 @@ async def _agree(digest: Digest, directory: Path, *, alone: bool, allow_one: boo
                 hint="wait until it is published. If `veil key list` shows another digest for it, agree to nothing",
             )
         fields: dict[str, Any] = {"epoch": row.epoch, "digest": digest.hex()}
-        has_any = bool(ConsentFiles(directory).accepted())
-        if (epoch := await _fetched(directory, digest) if has_any else fetched_epoch(directory, digest)) is not None:
+        has_accepted_any = bool(ConsentFiles(directory).accepted())
+        if (epoch := await _fetched(directory, digest) if has_accepted_any else fetched_epoch(directory, digest)) is not None:
             check_dealers(projection.cluster, epoch)
             if not allow_one:
                 _check_not_lowered(epoch, projection, directory)
@@ -135,7 +138,7 @@ async def _fetched(directory: Path, digest: Digest) -> "KeyEpoch":
 
 
 def to_decrypt(epoch: "KeyEpoch", projection: "Projection") -> int:
-    """Returns the fewest of the registry's organisations that decrypt together."""
+    """Returns the fewest of the registry's organisations that can decrypt together."""
     from veil.placement.promises import organisation_in, organisations_to_decrypt
 
     return organisations_to_decrypt(epoch, partial(organisation_in, projection))
@@ -145,10 +148,12 @@ def _check_not_lowered(epoch: "KeyEpoch", projection: "Projection", directory: P
     """Raises Conflict if one organisation can decrypt in ``epoch``, unless that is so in the node's last one."""
     from veil.node.epochs.consent_files import ConsentFiles
 
-    earlier = [one for number, one in sorted(ConsentFiles(directory).accepted().items()) if number < epoch.epoch]
+    earlier = [acceptance for number, acceptance in sorted(ConsentFiles(directory).accepted().items()) if number < epoch.epoch]
     if not earlier or to_decrypt(epoch, projection) > 1:
         return
-    last = fetched_epoch(directory, Digest(([one for one in earlier if one.was_active] or earlier)[-1].digest))
+    last = fetched_epoch(
+        directory, Digest(([acceptance for acceptance in earlier if acceptance.was_active] or earlier)[-1].digest)
+    )
     if last is None or to_decrypt(last, projection) > 1:
         before = f", where epoch {last.epoch} needs {to_decrypt(last, projection)}" if last is not None else ""
         raise Conflict(
@@ -158,7 +163,7 @@ def _check_not_lowered(epoch: "KeyEpoch", projection: "Projection", directory: P
 
 
 def _record(epoch: Epoch, digest: Digest, directory: Path, *, alone: bool) -> None:
-    """A consent after `veil key accept` takes nothing back."""
+    """Records the operator's consent. It keeps what `veil key accept` has recorded for the same digest."""
     from veil.node.epochs.consent_files import ConsentFiles
     from veil.wire.peers.consents import OperatorConsent
 

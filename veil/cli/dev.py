@@ -1,4 +1,4 @@
-"""Implements `veil dev`: a whole cluster on this machine."""
+"""Implements `veil dev`, which runs a whole cluster on this machine."""
 
 import asyncio
 import json

@@ -1,4 +1,4 @@
-"""Implements `veil gitops`: the repositories that a namespace follows: how they are, and what a person can ask of them."""
+"""Implements `veil gitops`, which shows, syncs, suspends and resumes the GitSources of a namespace."""
 
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any
@@ -15,9 +15,9 @@ if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
 
 NEED_CONFIRMATION = ("PruneNeedsConfirmation", "RewriteNeedsConfirmation")
-"""Holds reasons of a commit that `reconcile --prune` lets pass."""
+"""With these reasons, a commit waits until `reconcile --prune` confirms it."""
 
-_SHORT = 7
+_SHORT_COMMIT_CHARS = 7
 
 
 @click.group(cls=CommandGroup)
@@ -51,8 +51,8 @@ def get(connection: NodeConnection, names: tuple[str, ...], output: str | None, 
 
     where = connection.namespace(namespace)
     with connection.client() as client:
-        listed = client.list(GITSOURCES, where)["items"]
-        sources = [client.get(GITSOURCES, name, where) for name in names] if names else listed
+        all_sources = client.list(GITSOURCES, where)["items"]
+        sources = [client.get(GITSOURCES, name, where) for name in names] if names else all_sources
     if output is not None:
         click.echo(dump({"items": [without_notes(source) for source in sources]}, output))
     elif not sources:
@@ -78,18 +78,18 @@ def diff(connection: NodeConnection, name: str, output: str | None, namespace: s
     from veil.client.kinds import GITSOURCES
 
     with connection.client() as client, progress(f"reading the repository of {name}"):
-        found = client.send(requests.get(GITSOURCES, name, connection.namespace(namespace), subresource="preview"))
+        preview = client.send(requests.get(GITSOURCES, name, connection.namespace(namespace), subresource="preview"))
     if output is not None:
-        click.echo(dump(found, output))
+        click.echo(dump(preview, output))
     else:
-        for item in found["items"]:
-            of = "/".join(part for part in (item["namespace"], item["kind"].lower(), item["name"]) if part)
-            show(difference(item["before"], item["after"], of))
-        if found["needsConfirmation"]:
+        for item in preview["items"]:
+            object_name = "/".join(part for part in (item["namespace"], item["kind"].lower(), item["name"]) if part)
+            show(difference(item["before"], item["after"], object_name))
+        if preview["needsConfirmation"]:
             click.echo(
                 in_namespace(f"removing this needs confirmation: `veil gitops reconcile {name} --prune`", namespace), err=True
             )
-    if found["items"]:
+    if preview["items"]:
         raise click.exceptions.Exit(DIFFERENT)
 
 
@@ -110,14 +110,14 @@ def reconcile(connection: NodeConnection, name: str, prune: bool, wait: bool, ti
         source = client.get(GITSOURCES, name, where)
         if (source.get("spec") or {}).get("suspend"):
             raise Conflict(f"{name} is suspended: nothing is synced", hint=f"`veil gitops resume {name}`")
-        asked = {"at": datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ"), "prune": _waiting_commit(source) if prune else None}
-        source = client.patch(GITSOURCES, name, {"spec": {"request": asked}}, where)
+        request = {"at": datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ"), "prune": _waiting_commit(source) if prune else None}
+        source = client.patch(GITSOURCES, name, {"spec": {"request": request}}, where)
         if not wait:
             click.echo(f"{GITSOURCES.singular}/{name} will be synced")
             return
         with progress(f"syncing {name}"):
-            done = _handled(client, source, str(asked["at"]), where, timeout_s)
-    ready = find_condition(done, "Ready")
+            synced_source = _wait_until_handled(client, source, str(request["at"]), where, timeout_s)
+    ready = find_condition(synced_source, "Ready")
     if ready.get("status") != "True":
         raise Conflict(
             f"{name}: {ready.get('reason', '')}: {ready.get('message', '')}", hint=f"`veil why gitsource/{name}` says what to do"
@@ -150,26 +150,29 @@ def _set_suspended(connection: NodeConnection, name: str, namespace: str, *, sus
     with connection.client() as client:
         source = client.patch(GITSOURCES, name, {"spec": {"suspend": suspended}}, where)
         click.echo(f"{GITSOURCES.singular}/{name} {'suspended' if suspended else 'resumed'}")
-        if outer := _describing(client, source, where):
+        if outer_source := _applying_source(client, source, where):
             click.echo(
-                f"GitSource {outer} applies {name} from Git: if Git sets `suspend`, the next sync restores that value",
+                f"GitSource {outer_source} applies {name} from Git: if Git sets `suspend`, the next sync restores that value",
                 err=True,
             )
 
 
-def _describing(client: "BlockingClient", source: dict[str, Any], where: str) -> str:
+def _applying_source(client: "BlockingClient", source: dict[str, Any], namespace: str) -> str:
     """Returns the name of the GitSource that applies this one; empty when it was applied by hand."""
     from veil.client.kinds import GITSOURCES
     from veil.gitops.owner import OWNER, owner_of
 
     if OWNER not in (source["metadata"].get("labels") or {}):
         return ""
-    names = {one["metadata"]["uid"]: one["metadata"]["name"] for one in client.list(GITSOURCES, where)["items"]}
-    return str(names.get(owner_of(source, names, (GITSOURCES.kind, where, source["metadata"]["name"])), ""))
+    names = {other["metadata"]["uid"]: other["metadata"]["name"] for other in client.list(GITSOURCES, namespace)["items"]}
+    return str(names.get(owner_of(source, names, (GITSOURCES.kind, namespace, source["metadata"]["name"])), ""))
 
 
 def _waiting_commit(source: dict[str, Any]) -> str:
-    """Returns the commit that a person can let pass. Raises Conflict where none waits: a later one may remove something else."""
+    """Returns the commit that waits for confirmation.
+
+    Raises Conflict if none waits: the confirmation must not cover a later commit, which may remove something else.
+    """
     from veil.errors import Conflict
 
     name, ready = source["metadata"]["name"], find_condition(source, "Ready")
@@ -179,19 +182,21 @@ def _waiting_commit(source: dict[str, Any]) -> str:
     return str(commit)
 
 
-def _handled(client: "BlockingClient", source: dict[str, Any], asked: str, where: str, timeout_s: float) -> dict[str, Any]:
+def _wait_until_handled(
+    client: "BlockingClient", source: dict[str, Any], requested_at: str, namespace: str, timeout_s: float
+) -> dict[str, Any]:
     """Returns the source once its status answers the request. Raises DeadlineExceeded, NotFound."""
     from veil.client.kinds import GITSOURCES
     from veil.errors import DeadlineExceeded, NotFound
 
     name, since = source["metadata"]["name"], source["metadata"]["resourceVersion"]
-    changes = client.watch(GITSOURCES, where, since=since, fields=f"metadata.name={name}", timeout_s=timeout_s)
+    changes = client.watch(GITSOURCES, namespace, since=since, fields=f"metadata.name={name}", timeout_s=timeout_s)
     try:
         while True:
             change = next(changes)
             if change.type == "DELETED":
                 raise NotFound(f"GitSource {name} was deleted meanwhile")
-            if (change.object.get("status") or {}).get("handledRequest") == asked:
+            if (change.object.get("status") or {}).get("handledRequest") == requested_at:
                 return change.object
     except DeadlineExceeded as error:
         raise DeadlineExceeded(
@@ -203,15 +208,15 @@ def _row(source: dict[str, Any]) -> list[Any]:
     from veil.api.kubernetes.tables import age
 
     spec, status, ready = source.get("spec") or {}, source.get("status") or {}, find_condition(source, "Ready")
-    synced, at_rest = status.get("lastSyncTime"), spec.get("suspend") and not source["metadata"].get("deletionTimestamp")
+    last_sync, is_suspended = status.get("lastSyncTime"), spec.get("suspend") and not source["metadata"].get("deletionTimestamp")
     return [
         source["metadata"]["name"],
         ", ".join(map(str, (spec.get("ref") or {}).values())),
-        "Suspended" if at_rest else ready.get("status", "Unknown"),
+        "Suspended" if is_suspended else ready.get("status", "Unknown"),
         ready.get("reason"),
-        status.get("lastAttemptedCommit", "")[:_SHORT],
-        status.get("lastAppliedCommit", "")[:_SHORT],
+        status.get("lastAttemptedCommit", "")[:_SHORT_COMMIT_CHARS],
+        status.get("lastAppliedCommit", "")[:_SHORT_COMMIT_CHARS],
         len(status.get("inventory") or ()),
-        f"{age(synced, datetime.now(UTC).timestamp())} ago" if synced else "never",
+        f"{age(last_sync, datetime.now(UTC).timestamp())} ago" if last_sync else "never",
         ready.get("message"),
     ]

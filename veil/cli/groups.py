@@ -6,7 +6,7 @@ import click
 
 
 class CommandGroup(click.Group):
-    """A group whose commands also answer to the names that they were released under.
+    """Lets the commands of a group also answer to the names that they were released under.
 
     Old names are in no list, no completion and no suggestion.
     """

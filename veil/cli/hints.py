@@ -11,16 +11,21 @@ NAMESPACED = (
 """The commands that look for an object in the namespace of ``-n``."""
 
 _COMMAND = re.compile(rf"`(?P<head>veil (?P<name>{'|'.join(NAMESPACED)}) (?P<arguments>[^`]+?))(?P<tail> -- [^`]*)?`")
-_OUTSIDE = {word for one in RESOURCES if not one.namespaced for word in (one.plural, one.kind.lower(), *one.short_names)}
+_CLUSTER_WIDE_KINDS = {
+    word
+    for resource in RESOURCES
+    if not resource.namespaced
+    for word in (resource.plural, resource.kind.lower(), *resource.short_names)
+}
 
 
 def in_namespace(hint: str, namespace: str) -> str:
     """Returns ``hint`` with ``-n`` in each command that has arguments and needs it. An empty ``namespace`` changes nothing."""
 
-    def completed(command: re.Match[str]) -> str:
+    def add_namespace(command: re.Match[str]) -> str:
         words = re.split("[ /]", command["arguments"])
-        if words[0] in _OUTSIDE or (command["name"], words[0]) == ("gitops", "install") or {"-n", "-A"} & set(words):
+        if words[0] in _CLUSTER_WIDE_KINDS or (command["name"], words[0]) == ("gitops", "install") or {"-n", "-A"} & set(words):
             return command[0]
         return f"`{command['head']} -n {namespace}{command['tail'] or ''}`"
 
-    return _COMMAND.sub(completed, hint) if namespace else hint
+    return _COMMAND.sub(add_namespace, hint) if namespace else hint

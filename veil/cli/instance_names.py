@@ -8,7 +8,10 @@ if TYPE_CHECKING:
 
 
 def instance_called(client: "BlockingClient", name: str, where: str) -> "Obj | None":
-    """Returns the instance of that name, or the one that a StatefulSet's pod such as db-0 is. A workload's name comes first."""
+    """Returns the instance of that name, or the instance behind the name of a StatefulSet's pod, such as db-0.
+
+    If a workload has that name, the name is not taken for a pod's.
+    """
     from veil.client.kinds import INSTANCES, PODS, WORKLOADS
 
     if instance := client.find(INSTANCES, name, where):

@@ -1,4 +1,4 @@
-"""Implements `veil kubeconfig`: the configuration in use, for kubectl, k9s and GitOps tools. It contains the token."""
+"""Implements `veil kubeconfig`, which prints the configuration in use, with its token, for kubectl, k9s and GitOps tools."""
 
 from pathlib import Path
 

@@ -1,7 +1,7 @@
 """Runs `veil`: finds the command, runs it, and prints an error as one line and a hint.
 
-Modules of verbs are imported when their verb is used: `veil` is started often, and most of Veil is not needed for most of it.
-Exit codes are those of the error (:mod:`veil.errors`): 1 for what the user gave, 2 for a part that is down, 3 for something
+A command's module is imported only when the command is used: `veil` is started often, and most commands need little of Veil.
+Exit codes are those of the error (:mod:`veil.errors`): 1 for wrong input, 2 for a part that is down, 3 for something
 that is not what it claims to be.
 """
 
@@ -153,7 +153,7 @@ def veil(ctx: click.Context, kubeconfig: Path | None, context: str) -> None:
 def run(arguments: Sequence[str]) -> int:
     """Runs one command line, and returns the exit code."""
     try:
-        left_with = veil.main(list(arguments), prog_name="veil", standalone_mode=False)
+        result = veil.main(list(arguments), prog_name="veil", standalone_mode=False)
     except click.exceptions.NoArgsIsHelpError as error:
         click.echo(error.format_message())
         return 0
@@ -178,11 +178,11 @@ def run(arguments: Sequence[str]) -> int:
     except BrokenPipeError:
         sys.stderr.close()
         return 0
-    return left_with if isinstance(left_with, int) else 0
+    return result if isinstance(result, int) else 0
 
 
 def main() -> None:
-    """The console script."""
+    """Runs `veil` as the console script."""
     from veil.cli.utf8 import begin_in_utf8
 
     begin_in_utf8()

@@ -16,14 +16,14 @@ class ObjectMissing(NotFound):
     def __init__(self, client: BlockingClient, name: str, namespace: str, *kinds: Resource, hint: str = "") -> None:
         where, option = (f" in namespace {namespace}", f" -n {namespace}") if namespace else ("", "")
         super().__init__(
-            f"there is no {' or '.join(one.kind.lower() for one in kinds)} {name}{where}",
-            hint=hint or f"`veil get {','.join(one.plural for one in kinds)}{option}` lists them",
+            f"there is no {' or '.join(kind.kind.lower() for kind in kinds)} {name}{where}",
+            hint=hint or f"`veil get {','.join(kind.plural for kind in kinds)}{option}` lists them",
         )
         self._config, self._name, self._namespace, self._kinds = client.config, name, namespace, kinds
 
     @property
     def reason(self) -> str:
-        """Programs read it in `-o json`."""
+        """Returns the reason of a plain NotFound, because programs read it in `-o json`."""
         return NotFound.__name__
 
     def better_hint(self) -> str:
@@ -32,16 +32,20 @@ class ObjectMissing(NotFound):
             names = [name for kind in self._kinds for name in _names(client, kind, self._namespace)]
             if not names and (missing := missing_namespace(client, self._namespace)):
                 return missing
-            others = ", ".join(self._other_namespaces(client)[:NAMED_MAX])
-            return did_you_mean(self._name, names) + (f"that name exists in namespace {others}; " if others else "") + self.hint
+            other_namespaces = ", ".join(self._other_namespaces(client)[:NAMED_MAX])
+            return (
+                did_you_mean(self._name, names)
+                + (f"that name exists in namespace {other_namespaces}; " if other_namespaces else "")
+                + self.hint
+            )
         return self.hint
 
     def _other_namespaces(self, client: BlockingClient) -> list[str]:
         """Returns the namespaces that have the name; none if the user may not list all of them."""
         with suppress(Forbidden):
-            kinds, named = self._kinds if self._namespace else (), f"metadata.name={self._name}"
-            found = [one for kind in kinds for one in client.list(kind, "", fields=named)["items"]]
-            return sorted({one["metadata"]["namespace"] for one in found} - {self._namespace})
+            kinds, name_selector = self._kinds if self._namespace else (), f"metadata.name={self._name}"
+            namesakes = [obj for kind in kinds for obj in client.list(kind, "", fields=name_selector)["items"]]
+            return sorted({obj["metadata"]["namespace"] for obj in namesakes} - {self._namespace})
         return []
 
 

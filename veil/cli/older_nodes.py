@@ -10,7 +10,7 @@ if TYPE_CHECKING:
 
 
 def as_known_to(client: "BlockingClient", obj: "Obj") -> "Obj":
-    """Returns a valid object without the wishes that the node does not know, and warns of each."""
+    """Returns a valid object without the preferred placement rules that the node does not know, and warns of each."""
     from veil.manifest.kubernetes.wishes import without_wishes
     from veil.manifest.values.located import path_text
 

@@ -29,7 +29,7 @@ _WAITING = {"Pending", "Creating", "Terminating", "Unknown", "Leaving", "Cordone
 
 
 def print_error(error: VeilError) -> None:
-    """Prints ``error: …`` and ``hint: …`` on the standard error; a manifest's errors one a line."""
+    """Prints ``error: …`` and ``hint: …`` on standard error. Each error of a manifest gets its own line."""
     texts = [str(item) for item in error.errors] if isinstance(error, ManifestInvalid) else [error.message]
     label = click.style("error:", fg="red", bold=True)
     for text in texts:
@@ -39,7 +39,7 @@ def print_error(error: VeilError) -> None:
 
 
 def print_warning(text: str) -> None:
-    """Prints what the node remarked on something that it did."""
+    """Prints ``warning: …`` on standard error."""
     click.echo(f"{click.style('warning:', fg='yellow')} {indented(text)}", err=True)
 
 
@@ -53,8 +53,8 @@ def columns(header: Sequence[str], rows: Sequence[Sequence[Any]], *, indent: str
 
 def _line(cells: Sequence[str], widths: Sequence[int], indent: str, *, styled: bool = False) -> str:
     padded = [cell.ljust(width) for cell, width in zip(cells, widths, strict=True)]
-    shown = [style(cell) if styled else cell for cell in padded]
-    return indent + "   ".join(shown).rstrip()
+    printed_cells = [style(cell) if styled else cell for cell in padded]
+    return indent + "   ".join(printed_cells).rstrip()
 
 
 def _text(value: Any) -> str:
@@ -64,7 +64,7 @@ def _text(value: Any) -> str:
 
 
 def style(text: str) -> str:
-    """Returns a cell in the colour of what it says."""
+    """Returns a cell in green, red or yellow if its word is a good, a bad or a waiting state."""
     word = text.strip()
     for words, colour in ((_GOOD, "green"), (_BAD, "red"), (_WAITING, "yellow")):
         if word in words:
@@ -73,13 +73,15 @@ def style(text: str) -> str:
 
 
 def table_rows(table: dict[str, Any], *, wide: bool, namespaces: bool) -> tuple[list[str], list[list[Any]]]:
-    """Returns the header and rows of a Table as the API sends it; narrow columns only unless ``wide``."""
-    shown = [index for index, column in enumerate(table["columnDefinitions"]) if wide or not column.get("priority")]
-    header = (["NAMESPACE"] if namespaces else []) + [table["columnDefinitions"][index]["name"].upper() for index in shown]
+    """Returns the header and rows of a Table as the API sends it. Columns with a priority appear only if ``wide``."""
+    column_indexes = [index for index, column in enumerate(table["columnDefinitions"]) if wide or not column.get("priority")]
+    header = (["NAMESPACE"] if namespaces else []) + [
+        table["columnDefinitions"][index]["name"].upper() for index in column_indexes
+    ]
     rows = []
     for row in table.get("rows") or []:
         namespace = [row["object"]["metadata"].get("namespace", "")] if namespaces else []
-        rows.append(namespace + [row["cells"][index] for index in shown])
+        rows.append(namespace + [row["cells"][index] for index in column_indexes])
     return header, rows
 
 
@@ -95,14 +97,14 @@ def dump(value: Any, form: str) -> str:
 
 
 def without_notes(obj: dict[str, Any]) -> dict[str, Any]:
-    """Returns an object without what only machines read: managed fields."""
+    """Returns an object without its managedFields, which only programs read."""
     metadata = {key: value for key, value in obj["metadata"].items() if key != "managedFields"}
     return {**obj, "metadata": metadata}
 
 
 @contextmanager
 def progress(text: str) -> Iterator[Callable[[str], None]]:
-    """Shows that something is under way, on a terminal. What it gives takes another text."""
+    """Shows a spinner with ``text`` on a terminal. It yields a function that replaces the text."""
     if not sys.stderr.isatty():
         yield lambda text: None
         return

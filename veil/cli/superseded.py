@@ -38,11 +38,11 @@ async def superseded(chain: "RegistryChain", governing: "Governing | None") -> l
     from veil.types import Address
     from veil.wire.policy import read_policy
 
-    found = []
+    outdated = []
     if governing is not None and (governor := governing.governor) is not None:
-        is_ours = await is_released_governor(chain.endpoints, governor.address, governing.timelock.address)
-        found += [] if is_ours else [old_governor(governor.address)]
+        is_current = await is_released_governor(chain.endpoints, governor.address, governing.timelock.address)
+        outdated += [] if is_current else [old_governor(governor.address)]
     channel = read_policy(await chain.get_policy()).channel_address
     if channel and not await is_released(chain, Address(channel)):
-        found.append(old_channel(channel))
-    return found
+        outdated.append(old_channel(channel))
+    return outdated

@@ -1,4 +1,4 @@
-"""Implements `veil ui`: the console in a browser, for as long as the command runs."""
+"""Implements `veil ui`, which serves the console to a browser for as long as the command runs."""
 
 import asyncio
 import signal
@@ -34,8 +34,8 @@ async def _serve(config: "KubeConfig", port: int, *, opens: bool) -> None:
     from veil.console.server import Console
 
     stop = asyncio.Event()
-    for number in (signal.SIGINT, signal.SIGTERM):
-        asyncio.get_running_loop().add_signal_handler(number, stop.set)
+    for stop_signal in (signal.SIGINT, signal.SIGTERM):
+        asyncio.get_running_loop().add_signal_handler(stop_signal, stop.set)
     console = Console(words())
     try:
         address = f"{await console.listen(port)}#ticket={console.ticket(config)}"
@@ -52,5 +52,7 @@ def words() -> dict[str, Any]:
     from veil.cli.diagnosis.explanations import EXPLANATIONS
     from veil.cli.diagnosis.node_checks import ADVICE, ADVICE_BY_REASON
 
-    of_nodes = {f"Node.{name}": {"todo": todo} for name, todo in (ADVICE | ADVICE_BY_REASON).items()}
-    return {reason: {**known._asdict(), "cause": str(known.cause)} for reason, known in EXPLANATIONS.items()} | of_nodes
+    node_advice = {f"Node.{name}": {"todo": todo} for name, todo in (ADVICE | ADVICE_BY_REASON).items()}
+    return {
+        reason: {**explanation._asdict(), "cause": str(explanation.cause)} for reason, explanation in EXPLANATIONS.items()
+    } | node_advice

@@ -9,7 +9,7 @@ from click.exceptions import NoSuchCommand
 from veil.cli.connection import is_bare_name
 from veil.errors import ConfigInvalid
 
-_OF_KUBECTL = {
+_KUBECTL_REPLACEMENTS = {
     **dict.fromkeys(("create", "replace", "run", "expose", "autoscale"), "veil apply -f FILE"),
     **dict.fromkeys(("patch", "set"), "veil edit KIND/NAME"),
     "attach": "veil logs -f",
@@ -21,11 +21,11 @@ _OF_KUBECTL = {
 
 def to_veil_error(error: click.UsageError) -> ConfigInvalid:
     """Returns the error as `veil` prints it."""
-    see = f"see `{error.ctx.command_path if error.ctx else 'veil'} --help`"
+    help_hint = f"see `{error.ctx.command_path if error.ctx else 'veil'} --help`"
     if isinstance(error, NoSuchCommand) and error.ctx:
         return no_such_command(error.ctx, error.command_name)
     advice = _advice(error, error.ctx) if error.ctx else ""
-    return ConfigInvalid(error.format_message().replace("\n\t", " "), hint=f"{advice}; {see}" if advice else see)
+    return ConfigInvalid(error.format_message().replace("\n\t", " "), hint=f"{advice}; {help_hint}" if advice else help_hint)
 
 
 def _advice(error: click.UsageError, context: click.Context) -> str:
@@ -55,12 +55,14 @@ def no_such_command(context: click.Context, name: str) -> ConfigInvalid:
     """Returns the error for a command that the group of ``context`` lacks. The hint names the commands that may be meant."""
     path = context.command_path
     names = context.command.list_commands(context) if isinstance(context.command, click.Group) else []
-    meant = [_OF_KUBECTL[name], f"kubectl {name}"] if context.parent is None and name in _OF_KUBECTL else []
-    meant += [command for command in _command_paths(context) if command.endswith(f" {name}")]
-    meant = meant or [f"{path} {near}" for near in get_close_matches(name, names, n=1)]
-    question = f"did you mean {' or '.join(f'`{command}`' for command in meant)}? " if meant else ""
-    see = f"`{path} --help` lists the commands" if names else f"see `{path} --help`"
-    return ConfigInvalid(f"there is no command `{path} {name}`", hint=question + see)
+    suggestions = (
+        [_KUBECTL_REPLACEMENTS[name], f"kubectl {name}"] if context.parent is None and name in _KUBECTL_REPLACEMENTS else []
+    )
+    suggestions += [command for command in _command_paths(context) if command.endswith(f" {name}")]
+    suggestions = suggestions or [f"{path} {near}" for near in get_close_matches(name, names, n=1)]
+    question = f"did you mean {' or '.join(f'`{command}`' for command in suggestions)}? " if suggestions else ""
+    help_hint = f"`{path} --help` lists the commands" if names else f"see `{path} --help`"
+    return ConfigInvalid(f"there is no command `{path} {name}`", hint=question + help_hint)
 
 
 def _command_paths(context: click.Context) -> Iterator[str]:
@@ -69,6 +71,6 @@ def _command_paths(context: click.Context) -> Iterator[str]:
     if isinstance(group, click.Group):
         for name in group.list_commands(context):
             if command := group.get_command(context, name):
-                below = click.Context(command, info_name=name, parent=context)
-                yield below.command_path
-                yield from _command_paths(below)
+                subcontext = click.Context(command, info_name=name, parent=context)
+                yield subcontext.command_path
+                yield from _command_paths(subcontext)

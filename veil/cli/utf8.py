@@ -1,4 +1,4 @@
-"""Makes all text UTF-8: manifests, schemas, settings, what is printed. Python goes by the locale, which may be an old one."""
+"""Makes all text UTF-8: manifests, schemas, settings and output. By itself Python follows the locale, which may not be UTF-8."""
 
 import locale
 import os
@@ -8,7 +8,7 @@ _MODE = "PYTHONUTF8"
 
 
 def begin_in_utf8() -> None:
-    """Begins this program again in Python's UTF-8 mode, which its children inherit, unless it has it or needs none of it."""
+    """Restarts this program in Python's UTF-8 mode, unless it uses UTF-8 already. Its children inherit the mode."""
     is_utf8 = sys.flags.utf8_mode or locale.getencoding().lower().replace("-", "") == "utf8"
     if is_utf8 or os.environ.get(_MODE) == "1":
         return

@@ -1,1 +1,1 @@
-"""Holds the commands for a chain of the members' own."""
+"""Holds the commands for the members' chain."""

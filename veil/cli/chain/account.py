@@ -13,9 +13,9 @@ if TYPE_CHECKING:
 
 
 def account_options(function: F) -> F:
-    text = "the signing key: a keystore, a key file or URL#ADDRESS (default: VEIL_OPERATOR_KEYSTORE, DIR/operator.key)"
-    keystore = click.option("--keystore", type=KEYSTORE, envvar="VEIL_OPERATOR_KEYSTORE", help=text)
-    return keystore(click.option("--passphrase-file", type=PATH, help="a file with the keystore's passphrase")(function))
+    help_text = "the signing key: a keystore, a key file or URL#ADDRESS (default: VEIL_OPERATOR_KEYSTORE, DIR/operator.key)"
+    keystore_option = click.option("--keystore", type=KEYSTORE, envvar="VEIL_OPERATOR_KEYSTORE", help=help_text)
+    return keystore_option(click.option("--passphrase-file", type=PATH, help="a file with the keystore's passphrase")(function))
 
 
 def open_account(directory: Path, keystore: str | None, passphrase_file: Path | None) -> "Signer":
@@ -24,5 +24,5 @@ def open_account(directory: Path, keystore: str | None, passphrase_file: Path | 
     def ask(question: str) -> str:
         return str(click.prompt(question, hide_input=True, err=True))
 
-    where = keystore or directory / "operator.key"
-    return open_signer(where, passphrase_file=passphrase_file, ask=ask if sys.stdin.isatty() else None)
+    key_location = keystore or directory / "operator.key"
+    return open_signer(key_location, passphrase_file=passphrase_file, ask=ask if sys.stdin.isatty() else None)

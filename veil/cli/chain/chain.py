@@ -66,17 +66,17 @@ def run(directory: Path, keystore: str | None, passphrase_file: Path | None) -> 
     logging.basicConfig(level=logging.INFO, handlers=[handler])
 
     async def until_stopped() -> None:
-        task, is_asked = asyncio.create_task(service.run()), asyncio.Event()
+        task, stop_requested = asyncio.create_task(service.run()), asyncio.Event()
 
         async def stop() -> None:
-            await is_asked.wait()
+            await stop_requested.wait()
             await service.withdraw()
             task.cancel()
 
         stopping = asyncio.create_task(stop())
         task.add_done_callback(lambda _: stopping.cancel())
-        for number in (signal.SIGTERM, signal.SIGINT):
-            asyncio.get_running_loop().add_signal_handler(number, is_asked.set)
+        for stop_signal in (signal.SIGTERM, signal.SIGINT):
+            asyncio.get_running_loop().add_signal_handler(stop_signal, stop_requested.set)
         with suppress(asyncio.CancelledError):
             await task
 
@@ -90,46 +90,52 @@ def status(directory: Path, output: str | None) -> None:
     """Show the last block, which validators sign, and how many more may fail."""
     from veil.members_chain.status import chain_status
 
-    found = asyncio.run(chain_status(directory))
-    click.echo(dump(_document(found), output) if output else "\n".join(_lines(found)))
+    current_status = asyncio.run(chain_status(directory))
+    click.echo(dump(_document(current_status), output) if output else "\n".join(_lines(current_status)))
 
 
-def _document(found: "ChainStatus") -> dict[str, Any]:
+def _document(chain_status: "ChainStatus") -> dict[str, Any]:
     return {
-        "height": found.height,
-        "ageSeconds": round(found.age_s),
-        "catchingUp": found.catching_up,
-        "stopped": found.is_stopped,
-        "peers": found.peers,
-        "needed": found.needed,
+        "height": chain_status.height,
+        "ageSeconds": round(chain_status.age_s),
+        "catchingUp": chain_status.catching_up,
+        "stopped": chain_status.is_stopped,
+        "peers": chain_status.peers,
+        "needed": chain_status.needed,
         "validators": [
-            {"name": one.name, "key": one.key.hex(), "signs": one.signs, "own": one.is_own, "connected": one.is_connected}
-            for one in found.validators
+            {
+                "name": validator.name,
+                "key": validator.key.hex(),
+                "signs": validator.signs,
+                "own": validator.is_own,
+                "connected": validator.is_connected,
+            }
+            for validator in chain_status.validators
         ],
-        "removed": list(found.barred),
-        "withdrawn": list(found.withdrawn),
-        "signedTwice": list(found.signed_twice),
+        "removed": list(chain_status.barred),
+        "withdrawn": list(chain_status.withdrawn),
+        "signedTwice": list(chain_status.signed_twice),
     }
 
 
-def _lines(found: "ChainStatus") -> list[str]:
+def _lines(chain_status: "ChainStatus") -> list[str]:
     from veil.members_chain.status import advice_on
 
-    if found.is_stopped:
+    if chain_status.is_stopped:
         verdict = "no blocks arrive: bring the silent validators back, or see `veil help chain recover`"
-    elif found.catching_up:
+    elif chain_status.catching_up:
         verdict = "this machine is catching up"
     else:
-        verdict = f"{found.spare} more may fail" if found.spare > 0 else "the chain stops if one more fails"
+        verdict = f"{chain_status.spare} more may fail" if chain_status.spare > 0 else "the chain stops if one more fails"
     rows = []
-    for validator in found.validators:
-        signs = "yes" if validator.signs else "no" if validator.name in found.silent else "waits for the others"
+    for validator in chain_status.validators:
+        signs = "yes" if validator.signs else "no" if validator.name in chain_status.silent else "waits for the others"
         rows.append((validator.name + " (this machine)" * validator.is_own, signs))
     return [
-        f"block {found.height}, {found.age_s:.0f} s old; connected machines: {found.peers}",
+        f"block {chain_status.height}, {chain_status.age_s:.0f} s old; connected machines: {chain_status.peers}",
         *columns(("VALIDATOR", "SIGNS"), rows),
-        f"a block needs {found.needed} of {len(found.validators)}; {verdict}",
-        *advice_on(found),
+        f"a block needs {chain_status.needed} of {len(chain_status.validators)}; {verdict}",
+        *advice_on(chain_status),
     ]
 
 

@@ -55,8 +55,11 @@ def recover(
         raise ConfigInvalid(f"{file}: {error}", hint="name a new file, or one that this command has written") from error
 
 
-async def _step(file: Path, named: tuple[set[str], set[str]], directory: Path, signer: Callable[[], "Signer"]) -> str:
-    """``named`` has the names after --without, and those after --with."""
+async def _step(file: Path, names: tuple[set[str], set[str]], directory: Path, signer: Callable[[], "Signer"]) -> str:
+    """Drafts, signs or applies the removal in ``file``, as far as its signatures allow. Returns what to tell the user.
+
+    ``names`` has the names after --without, and those after --with.
+    """
     import msgspec
 
     from veil.members_chain.recovery import ValidatorRecovery
@@ -66,14 +69,14 @@ async def _step(file: Path, named: tuple[set[str], set[str]], directory: Path, s
     try:
         removal = msgspec.json.decode(await asyncio.to_thread(file.read_bytes), type=SignedRemoval)
     except FileNotFoundError:
-        removal = await recovery.draft(*named)
+        removal = await recovery.draft(*names)
     if await recovery.is_applied(removal):
-        await recovery.check_effect(*named)
+        await recovery.check_effect(*names)
         return "this machine has applied the file already"
     (lost, returning), (signed, needed) = await recovery.names(removal), await recovery.tally(removal)
     effects = [f"removes the validator of {name}" for name in sorted(lost)]
     effects += [f"lets {name} validate again" for name in sorted(returning)]
-    if (any(named) or len(signed) < needed) and named != (lost, returning):
+    if (any(names) or len(signed) < needed) and names != (lost, returning):
         options = [f"--without {name}" for name in sorted(lost)] + [f"--with {name}" for name in sorted(returning)]
         raise ConfigInvalid(f"{file} {' and '.join(effects)}", hint=f"if you agree, say {' '.join(options)}")
     for warning in await recovery.warnings(removal):

@@ -1,4 +1,4 @@
-"""A command that sends a transaction itself first asks its own machine whether the chain stands."""
+"""Asks this machine whether the chain stands. A command that sends a transaction itself does that first."""
 
 import asyncio
 from pathlib import Path
@@ -29,9 +29,9 @@ async def standstill_at(directory: Path, endpoints: Endpoints) -> Standstill | N
 
 
 async def _ask_node(directory: Path, endpoints: Endpoints) -> Standstill | None:
-    """The node's word is some seconds old, so a later block overrules it."""
+    """Returns the standstill that the node reports. The report is some seconds old, so a later block overrules it."""
     async with ApiClient(unix_config(directory / "api.sock")) as client:
-        shown = standstill_field((await client.list(NODES))["items"])
-    if not shown or int(await endpoints.current().call(str, "eth_blockNumber"), 16) != shown["block"]:
+        report = standstill_field((await client.list(NODES))["items"])
+    if not report or int(await endpoints.current().call(str, "eth_blockNumber"), 16) != report["block"]:
         return None
-    return Standstill(shown["block"], tuple(shown["silent"]))
+    return Standstill(report["block"], tuple(report["silent"]))

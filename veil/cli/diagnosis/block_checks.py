@@ -1,4 +1,7 @@
-"""Checks for `veil doctor` that the members' chain makes blocks. Its endpoint answers, and a node is caught up, without any."""
+"""Checks for `veil doctor` that the members' chain makes blocks.
+
+Other checks miss a standstill: without new blocks the endpoint still answers, and a node is still caught up.
+"""
 
 from collections.abc import Iterator
 
@@ -24,10 +27,12 @@ def findings(client: BlockingClient) -> Iterator[CheckResult]:
         return
     for warning in chain.get("warnings", ()):
         yield CheckResult("veil-chain", Level.WARN, warning["message"], warning["hint"])
-    names = ", ".join(validator["name"] for validator in chain["validators"] if not validator["signs"])
-    silence = f"; this machine gets no signature of {names}" if names else ""
+    silent_names = ", ".join(validator["name"] for validator in chain["validators"] if not validator["signs"])
+    silence = f"; this machine gets no signature of {silent_names}" if silent_names else ""
     if chain["stopped"]:
-        stop = f"the members' chain has stopped at block {chain['block']}, so nothing can be written to it"
-        yield CheckResult("blocks", Level.FAIL, stop + silence, RESTART if names else "run `veil chain status` on each machine")
+        message = f"the members' chain has stopped at block {chain['block']}, so nothing can be written to it"
+        yield CheckResult(
+            "blocks", Level.FAIL, message + silence, RESTART if silent_names else "run `veil chain status` on each machine"
+        )
     else:
         yield CheckResult("blocks", Level.OK, f"the members' chain is at block {chain['block']}{silence}")

@@ -1,4 +1,4 @@
-"""`veil why` says what a PersistentVolumeClaim waits for, and what keeps a replica from its claims."""
+"""Adds to `veil why` what a PersistentVolumeClaim waits for, and what keeps a replica from its claims."""
 
 from collections.abc import Iterable, Iterator
 

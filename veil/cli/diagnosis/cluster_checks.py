@@ -27,7 +27,7 @@ from veil.types import NOTHING, Figures, Obj
 from veil.wire.needs import ContainerResources
 
 ANSWER_S = 30.0
-"""For all questions together."""
+"""How long the API server has for all checks together."""
 
 AUTOSCALER_CUTOFF = -10
 """Cluster Autoscaler adds machines for waiting pods from this priority on (its --expendable-pods-priority-cutoff)."""
@@ -37,7 +37,7 @@ SMALL = Figures(cpu_milli=250, memory_bytes=256 << 20, disk_bytes=0, gpu_count=0
 """These figures stand for those of an ordinary container."""
 
 QUOTA_FULL = "exceeded quota"
-"""Placeholders fill the quota. The API server checks that last, so a pod that it refuses with these words has passed all else."""
+"""A pod that is refused with these words has passed all else: the API server checks the quota last. Placeholders fill it."""
 
 PLACEHOLDER_OPTIONS = "--value=-1000000 --preemption-policy=Never"
 INSTANCE_OPTIONS = "--value=0"
@@ -52,37 +52,44 @@ async def findings(settings: KubernetesSettings, account: Callable[[], KubeConfi
         namespace = KubernetesNamespace(account())
     except ConfigInvalid as error:
         return [CheckResult("runtime", Level.FAIL, error.message, "run it there: kubectl exec deployment/veil -- veil doctor")]
-    found = []
+    results = []
     try:
         async with asyncio.timeout(ANSWER_S):
-            found.append(CheckResult("runtime", Level.OK, f"Kubernetes {await namespace.version()}, namespace {namespace.name}"))
+            results.append(
+                CheckResult("runtime", Level.OK, f"Kubernetes {await namespace.version()}, namespace {namespace.name}")
+            )
             async for result in of_namespace(namespace, namespace.name, settings):
-                found.append(result)
+                results.append(result)
     except (VeilError, TimeoutError) as error:
-        said = f"the cluster's API server does not serve this pod: {str(error.__cause__ or error) or 'no answer in time'}"
-        found.append(CheckResult("runtime", Level.FAIL, said, API_SERVER_AWAY))
+        message = f"the cluster's API server does not serve this pod: {str(error.__cause__ or error) or 'no answer in time'}"
+        results.append(CheckResult("runtime", Level.FAIL, message, API_SERVER_AWAY))
     finally:
         await namespace.close()
-    return found
+    return results
 
 
 async def of_namespace(namespace: NamespaceObjects, name: str, settings: KubernetesSettings) -> AsyncIterator[CheckResult]:
-    """Yields the checks of rights, PriorityClasses, pods, quota, owner and guard. One that lacks its own right is left out."""
+    """Yields the checks of rights, PriorityClasses, pods, quota, owner and guard.
+
+    A check is left out if the node lacks the right that it needs.
+    """
     missing = await missing_rights(namespace, name)
     for right in missing:
-        level, said = Level.WARN if right.optional else Level.FAIL, f"the node needs to {right.text}, to {right.purpose}"
-        yield CheckResult("rights", level, said, ADVICE["RightsGiven"])
+        level, message = Level.WARN if right.optional else Level.FAIL, f"the node needs to {right.text}, to {right.purpose}"
+        yield CheckResult("rights", level, message, ADVICE["RightsGiven"])
     if not missing:
         yield CheckResult("rights", Level.OK, "the node has all that it needs")
     lacking = {(right.resource, verb) for right in missing if not right.subresource for verb in right.verbs}
     quota = given_quota(() if (QUOTAS, "list") in lacking else (await namespace.list(QUOTAS))["items"], (), settings)
     if (PODS, "create") not in lacking:
-        classes = [
-            await _priority(namespace, settings, settings.instance_priority, INSTANCE_OPTIONS, _of_instances),
-            await _priority(namespace, settings, settings.placeholder_priority, PLACEHOLDER_OPTIONS, _of_placeholders),
+        class_results = [
+            await _check_priority_class(namespace, settings, settings.instance_priority, INSTANCE_OPTIONS, _judge_instance_class),
+            await _check_priority_class(
+                namespace, settings, settings.placeholder_priority, PLACEHOLDER_OPTIONS, _judge_placeholder_class
+            ),
         ]
-        are_usable = quota.is_given and all(one.level is not Level.FAIL for one in classes)
-        for result in classes + (await _admissions(namespace, settings, quota) if are_usable else []):
+        are_usable = quota.is_given and all(class_result.level is not Level.FAIL for class_result in class_results)
+        for result in class_results + (await _check_admissions(namespace, settings, quota) if are_usable else []):
             yield result
     if (QUOTAS, "list") not in lacking:
         yield CheckResult("quota", Level.OK, "given") if quota.is_given else CheckResult("quota", Level.FAIL, NO_QUOTA, RESTORE)
@@ -92,10 +99,10 @@ async def of_namespace(namespace: NamespaceObjects, name: str, settings: Kuberne
     yield CheckResult("guard", Level.FAIL, problem, ADVICE["Guarded"]) if problem else CheckResult("guard", Level.OK, "runs")
 
 
-async def _admissions(namespace: NamespaceObjects, settings: KubernetesSettings, quota: GivenQuota) -> list[CheckResult]:
+async def _check_admissions(namespace: NamespaceObjects, settings: KubernetesSettings, quota: GivenQuota) -> list[CheckResult]:
     """Tries each kind of pod by a dry run, against the namespace's LimitRanges, quotas and webhooks."""
 
-    async def tried(check: str, pod: Obj, level: Level = Level.FAIL) -> CheckResult:
+    async def try_pod(check: str, pod: Obj, level: Level = Level.FAIL) -> CheckResult:
         try:
             await namespace.create(PODS, pod, dry_run=True)
         except (Forbidden, InvalidInput) as error:
@@ -106,48 +113,52 @@ async def _admissions(namespace: NamespaceObjects, settings: KubernetesSettings,
     whole, _ = size_of(quota.rest(NOTHING))
     small = ContainerResources(cpu_milli=SMALL.cpu_milli, memory_bytes=SMALL.memory_bytes)
     return [
-        await tried("placeholders", placeholder_pod(NAME, whole, settings)),
-        await tried("pods of the trial", trial_pod(NAME, (), settings)),
-        await tried("pods with figures", _gated(small, settings)),
-        await tried("pods without figures", _gated(ContainerResources(), settings), Level.WARN),
+        await try_pod("placeholders", placeholder_pod(NAME, whole, settings)),
+        await try_pod("pods of the trial", trial_pod(NAME, (), settings)),
+        await try_pod("pods with figures", _gated_pod(small, settings)),
+        await try_pod("pods without figures", _gated_pod(ContainerResources(), settings), Level.WARN),
     ]
 
 
-def _of_class(name: str, figures: Figures, settings: KubernetesSettings) -> Obj:
+def _pod_of_class(name: str, figures: Figures, settings: KubernetesSettings) -> Obj:
     pod = placeholder_pod(NAME, figures, settings)
     pod["spec"]["priorityClassName"] = name
     return pod
 
 
-def _gated(asked: ContainerResources, settings: KubernetesSettings) -> Obj:
+def _gated_pod(resources: ContainerResources, settings: KubernetesSettings) -> Obj:
     """Returns a pod with the class, the resources and the gate of a stranger's Instance."""
-    pod = _of_class(settings.instance_priority, NOTHING, settings)
-    pod["spec"]["containers"][0]["resources"] = resources_of([asked])
+    pod = _pod_of_class(settings.instance_priority, NOTHING, settings)
+    pod["spec"]["containers"][0]["resources"] = resources_of([resources])
     return pod | {"spec": pod_network(None, settings, own=False, gateway=LOOPBACK.node).applied(pod["spec"])}
 
 
-async def _priority(
+async def _check_priority_class(
     namespace: NamespaceObjects, settings: KubernetesSettings, name: str, options: str, judge: Callable[[Obj], tuple[Level, str]]
 ) -> CheckResult:
     """Checks a PriorityClass by a dry run of a pod, since a Role cannot allow reading the class itself."""
-    check, make = f"priority class {name}", f"kubectl create priorityclass {name} {options}"
+    check, create_command = f"priority class {name}", f"kubectl create priorityclass {name} {options}"
     try:
         try:
-            admitted = await namespace.create(PODS, _of_class(name, NOTHING, settings), dry_run=True)  # a full quota admits it
+            admitted_pod = await namespace.create(
+                PODS, _pod_of_class(name, NOTHING, settings), dry_run=True
+            )  # a full quota admits it
         except (Forbidden, InvalidInput):  # a LimitRange may have a minimum
-            admitted = await namespace.create(PODS, _of_class(name, SMALL, settings), dry_run=True)
+            admitted_pod = await namespace.create(PODS, _pod_of_class(name, SMALL, settings), dry_run=True)
     except (Forbidden, InvalidInput) as error:
         if "no PriorityClass with name" in error.message:
-            return CheckResult(check, Level.FAIL, "the cluster does not have it", f"have an administrator run: {make}")
+            return CheckResult(check, Level.FAIL, "the cluster does not have it", f"have an administrator run: {create_command}")
         if QUOTA_FULL in error.message:
             return CheckResult(check, Level.OK, "it is there")
-        said = f"the cluster refuses pods of this class: {error.message}"
-        return CheckResult(check, Level.FAIL, said, SHOW)
-    level, said = judge(admitted["spec"])
-    return CheckResult(check, level, said, "" if level is Level.OK else f"have an administrator delete it, and run: {make}")
+        message = f"the cluster refuses pods of this class: {error.message}"
+        return CheckResult(check, Level.FAIL, message, SHOW)
+    level, message = judge(admitted_pod["spec"])
+    return CheckResult(
+        check, level, message, "" if level is Level.OK else f"have an administrator delete it, and run: {create_command}"
+    )
 
 
-def _of_instances(spec: Obj) -> tuple[Level, str]:
+def _judge_instance_class(spec: Obj) -> tuple[Level, str]:
     if spec.get("preemptionPolicy") == "Never":
         return Level.FAIL, "its pods never preempt, so Instances cannot take the room of placeholders"
     if spec["priority"] > 0:
@@ -157,7 +168,7 @@ def _of_instances(spec: Obj) -> tuple[Level, str]:
     return Level.OK, "Instances take the room of placeholders"
 
 
-def _of_placeholders(spec: Obj) -> tuple[Level, str]:
+def _judge_placeholder_class(spec: Obj) -> tuple[Level, str]:
     if spec["priority"] >= 0:
         return Level.FAIL, "it is not below 0, so placeholders do not give way"
     if spec["priority"] >= AUTOSCALER_CUTOFF:

@@ -35,7 +35,7 @@ _STRANGERS = {
         "read docs/concepts/your-machine.md, set VEIL_STRANGERS_AS_ROOT to yes or no, and restart the node",
     ),
 }
-"""What a machine without user namespaces does, by the value of the setting."""
+"""Maps each value of VEIL_STRANGERS_AS_ROOT to the result for a machine without user namespaces."""
 
 ANSWER_S = 10.0
 
@@ -46,56 +46,57 @@ def findings(directory: Path) -> Iterator[CheckResult]:
         settings = load_settings(directory)
         if settings.runtime != "containerd":
             return
-        yield from starmap(_of_class, settings.runtimes)
-        found = asyncio.run(remembered(settings.containerd_socket, settings.containerd_namespace))
+        yield from starmap(_check_runtime_class, settings.runtimes)
+        userns_problem = asyncio.run(remembered(settings.containerd_socket, settings.containerd_namespace))
     except ConfigInvalid:
         return
     except RuntimeUnavailable as error:
         if settings.containerd_socket.exists():
             yield CheckResult("containers", Level.WARN, f"not checked: {error.message}", "run this again when containerd answers")
         return
-    if found is None:
+    if userns_problem is None:
         return
-    if found:
-        said = f"root in a container is this machine's root, held back: {found}"
-        yield CheckResult("containers", Level.WARN, said, kernel_advice() or TODO)
+    if userns_problem:
+        message = f"root in a container is this machine's root, held back: {userns_problem}"
+        yield CheckResult("containers", Level.WARN, message, kernel_advice() or TODO)
         if not only_own_kernels(settings.runtimes, settings.runtime_least):
             yield _STRANGERS[settings.strangers_as_root]
     else:
         yield CheckResult("containers", Level.OK, "root in a container is nobody on this machine")
-    yield _of_apparmor(is_machines_root=bool(found))
+    yield _check_apparmor(is_machines_root=bool(userns_problem))
 
 
-def _of_apparmor(*, is_machines_root: bool) -> CheckResult:
+def _check_apparmor(*, is_machines_root: bool) -> CheckResult:
     if not apparmor.LOADED.exists():
-        said = "containers start without a profile: this kernel runs no AppArmor"
+        message = "containers start without a profile: this kernel runs no AppArmor"
         if is_machines_root:
-            return CheckResult("apparmor", Level.WARN, said, "boot a kernel with AppArmor, or one that gives user namespaces")
-        return CheckResult("apparmor", Level.OK, said)
+            return CheckResult("apparmor", Level.WARN, message, "boot a kernel with AppArmor, or one that gives user namespaces")
+        return CheckResult("apparmor", Level.OK, message)
     profile = apparmor.apparmor_profile(apparmor.LOADED)
-    said = f"containers start with the profile {profile}" if profile else "containers start without a profile"
+    message = f"containers start with the profile {profile}" if profile else "containers start without a profile"
     if profile == apparmor.OWN:
-        return CheckResult("apparmor", Level.OK, said)
+        return CheckResult("apparmor", Level.OK, message)
     todo = "install the package apparmor, then restart the node; a service needs this release's unit file"
-    return CheckResult("apparmor", Level.WARN, f"{said}: {apparmor.OWN} is not enforced", todo)
+    return CheckResult("apparmor", Level.WARN, f"{message}: {apparmor.OWN} is not enforced", todo)
 
 
-def _of_class(name: str, runs: str) -> CheckResult:
-    """Checks whether what runs the runtime class ``name`` is there: a program by its answer, a shim where containerd looks for
-    it.
+def _check_runtime_class(name: str, runtime: str) -> CheckResult:
+    """Checks that the program of the runtime class ``name`` is installed.
+
+    A runtime has to print its version. A shim only has to be where containerd looks for it.
     """
-    program = runs or RUNC
-    if runs and not runs.startswith("/"):
-        program = "containerd-shim-" + runs.removeprefix("io.containerd.").replace(".", "-")
-    found, check = shutil.which(program, path=search_path()), f"runtime class {name}"
-    if found is None:
+    program = runtime or RUNC
+    if runtime and not runtime.startswith("/"):
+        program = "containerd-shim-" + runtime.removeprefix("io.containerd.").replace(".", "-")
+    path, check = shutil.which(program, path=search_path()), f"runtime class {name}"
+    if path is None:
         return CheckResult(check, Level.FAIL, f"{program} is not there", "install it, or remove the class from VEIL_RUNTIMES")
-    if program != (runs or RUNC):
+    if program != (runtime or RUNC):
         return CheckResult(check, Level.OK, f"{program} is there")
     try:
-        done = subprocesses.run(
-            [found, "--version"], env=os.environ, capture_output=True, text=True, timeout=ANSWER_S, check=True
+        process = subprocesses.run(
+            [path, "--version"], env=os.environ, capture_output=True, text=True, timeout=ANSWER_S, check=True
         )
     except (OSError, subprocess.SubprocessError) as error:
         return CheckResult(check, Level.FAIL, f"{program} does not say its version: {error}", "is it the right program?")
-    return CheckResult(check, Level.OK, done.stdout.partition("\n")[0])
+    return CheckResult(check, Level.OK, process.stdout.partition("\n")[0])

@@ -1,7 +1,7 @@
-"""Implements `veil doctor`: what works of a node and its surroundings, what does not, and what to do.
+"""Implements `veil doctor`, which checks a node and its surroundings, and says what to do about each problem.
 
-Through the node's API it shows what the node says of itself and of the others; with the node's directory it looks besides at
-settings, keys, journal, chain and runtime itself, also while the node does not run.
+Through the node's API it shows what the node says of itself and of the others. Given the node's directory, it also checks
+settings, keys, journal, chain and runtime directly, even while the node does not run.
 """
 
 import time
@@ -38,12 +38,12 @@ def doctor(connection: NodeConnection, directory: Path | None, output: str) -> N
     With --dir it also checks settings, keys, journal, chain and runtime, even while the node is stopped. The exit code is 0 if
     nothing failed, 2 if something is down, and 3 if something is not what it claims to be.
     """
-    found = list(_findings(connection, directory))
+    results = list(_findings(connection, directory))
     if output == "json":
-        click.echo(dump(_as_json(found), "json"))
+        click.echo(dump(_as_json(results), "json"))
     else:
-        click.echo("\n".join(_table(found)))
-    raise click.exceptions.Exit(exit_code(found))
+        click.echo("\n".join(_table(results)))
+    raise click.exceptions.Exit(exit_code(results))
 
 
 def exit_code(found: list[CheckResult]) -> int:
@@ -58,10 +58,10 @@ def _findings(connection: NodeConnection, directory: Path | None) -> Iterator[Ch
     if directory is not None:
         from veil.cli.diagnosis import container_checks, local_checks, timelock_checks
 
-        local = list(local_checks.findings(directory.expanduser().resolve(), time.time()))
-        yield from local
+        local_results = list(local_checks.findings(directory.expanduser().resolve(), time.time()))
+        yield from local_results
         yield from container_checks.findings(directory.expanduser().resolve())
-        if not any(one.level is Level.FAIL and one.check in _NEEDED_FOR_TIMELOCK for one in local):
+        if not any(result.level is Level.FAIL and result.check in _NEEDED_FOR_TIMELOCK for result in local_results):
             yield from timelock_checks.findings(directory.expanduser().resolve())
     yield from _through_api(connection, directory)
 
@@ -79,9 +79,9 @@ def _through_api(connection: NodeConnection, directory: Path | None) -> Iterator
             nodes, epochs = client.list(NODES)["items"], []
             with suppress(Forbidden, NotFound):  # a role may read only Nodes, and 0.1.0 has no KeyEpochs
                 epochs = client.list(KEYEPOCHS)["items"]
-            of_blocks = list(block_checks.findings(client))
-            of_lending = list(lending_checks.findings(client))
-            of_workloads = [*sealing_checks.findings(client), *workload_checks.findings(client)]
+            block_results = list(block_checks.findings(client))
+            lending_results = list(lending_checks.findings(client))
+            workload_results = [*sealing_checks.findings(client), *workload_checks.findings(client)]
     except VeilError as error:
         yield CheckResult("api", Level.FAIL, error.message, error.hint, isinstance(error, Untrusted))
         return
@@ -92,28 +92,34 @@ def _through_api(connection: NodeConnection, directory: Path | None) -> Iterator
         yield CheckResult(
             "version", Level.WARN, f"this is {__version__}, the node is {version}", "use the same version on both sides"
         )
-    yield from (result for result in of_blocks if result.check != "blocks" or not standstill_condition(nodes))
+    yield from (result for result in block_results if result.check != "blocks" or not standstill_condition(nodes))
     yield from node_checks.findings(nodes)
     yield from node_checks.of_next_epoch(epochs, nodes)
-    yield from of_lending
-    yield from of_workloads
+    yield from lending_results
+    yield from workload_results
 
 
-def _table(found: list[CheckResult]) -> Iterator[str]:
-    rows = [[result.check, str(result.level), result.said] for result in found]
-    widths = columns(["CHECK", "STATE", "WHAT"], rows)
-    yield widths[0]
-    for result, line in zip(found, widths[1:], strict=True):
+def _table(results: list[CheckResult]) -> Iterator[str]:
+    rows = [[result.check, str(result.level), result.said] for result in results]
+    lines = columns(["CHECK", "STATE", "WHAT"], rows)
+    yield lines[0]
+    for result, line in zip(results, lines[1:], strict=True):
         yield click.style(line, fg=_COLOURS[result.level]) if result.level is not Level.OK else line
         if result.todo:
             yield f"  do: {result.todo}"
-    counts = {level: sum(result.level is level for result in found) for level in Level}
+    counts = {level: sum(result.level is level for result in results) for level in Level}
     yield f"{counts[Level.OK]} ok, {counts[Level.WARN]} to look at, {counts[Level.FAIL]} failed"
 
 
-def _as_json(found: list[CheckResult]) -> dict[str, object]:
+def _as_json(results: list[CheckResult]) -> dict[str, object]:
     checks = [
-        {"check": one.check, "state": str(one.level), "message": one.said, "todo": one.todo, "untrusted": one.untrusted}
-        for one in found
+        {
+            "check": result.check,
+            "state": str(result.level),
+            "message": result.said,
+            "todo": result.todo,
+            "untrusted": result.untrusted,
+        }
+        for result in results
     ]
-    return {"exitCode": exit_code(found), "checks": checks}
+    return {"exitCode": exit_code(results), "checks": checks}

@@ -19,5 +19,5 @@ def kernel_advice() -> str:
         system = {}
     package = _PACKAGES.get((system.get("ID", ""), system.get("VERSION_ID", "")))
     processor = "arm64" if platform.machine() == "aarch64" else "amd64"
-    how = f" (`apt install {package.format(processor=processor)}`)" if package else ""
-    return f"install Linux {LEAST[0]}.{LEAST[1]} or later{how} and reboot"
+    install_hint = f" (`apt install {package.format(processor=processor)}`)" if package else ""
+    return f"install Linux {LEAST[0]}.{LEAST[1]} or later{install_hint} and reboot"

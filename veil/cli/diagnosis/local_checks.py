@@ -1,6 +1,6 @@
 """Checks a node for `veil doctor --dir`, also while it does not run: settings, keys, journal, chain, clock, runtime.
 
-The chain is asked directly, not through the node, so that a node that cannot read it and a chain that is away look different.
+The chain is asked directly, not through the node, so that a node that cannot read it and a chain that is down look different.
 Nothing is written.
 """
 
@@ -39,13 +39,13 @@ from veil.types import Address
 CONNECT_TIMEOUT_S = 2.0
 
 NETWORK_FILE_SYSTEMS = {"nfs", "nfs4", "cifs", "smb3", "smbfs", "ceph", "fuse.glusterfs", "fuse.sshfs"}
-"""SQLite's write-ahead log needs memory that all who have the file open share, and locks that hold."""
+"""The journal is unsafe on these: SQLite's write-ahead log needs shared memory between its users, and reliable locks."""
 
 
 def findings(directory: Path, now_s: float) -> Iterator[CheckResult]:
     """Yields the checks, and never raises a VeilError: what is wrong is a result.
 
-    ``now_s``: this machine's clock, Unix seconds.
+    ``now_s`` is this machine's clock, in Unix seconds.
     """
     try:
         settings = load_settings(directory)
@@ -58,7 +58,7 @@ def findings(directory: Path, now_s: float) -> Iterator[CheckResult]:
     else:
         yield CheckResult("settings", Level.OK, f"{directory}: node {settings.name}")
     yield from _keys(settings)
-    yield from _journal(settings)
+    yield from _check_journal(settings)
     yield from asyncio.run(_chain(settings, now_s))
     yield from runtime_findings(settings)
     yield from view_checks.findings(settings)
@@ -76,32 +76,32 @@ def _keys(settings: NodeSettings) -> Iterator[CheckResult]:
             yield CheckResult("keys", Level.WARN, f"{path} can be read by others (mode {mode:o})", f"chmod 600 {path}")
             return
     try:
-        me = Identity.load(settings.directory / "peer.key").peer_id
+        peer_id = Identity.load(settings.directory / "peer.key").peer_id
     except VeilError as error:
         yield CheckResult("keys", Level.FAIL, error.message, error.hint)
         return
     try:
-        check_peer_id(settings.peer_id, me)
+        check_peer_id(settings.peer_id, peer_id)
     except ConfigInvalid as error:
         yield CheckResult("keys", Level.FAIL, error.message, error.hint, untrusted=True)
         return
-    yield CheckResult("keys", Level.OK, f"peer {peer_id_text(me)}")
+    yield CheckResult("keys", Level.OK, f"peer {peer_id_text(peer_id)}")
     try:
         parse_listen(settings.listen)
-        parse_announce(settings.announce, me)
+        parse_announce(settings.announce, peer_id)
         parse_bootstrap(settings.bootstrap)
     except ConfigInvalid as error:
         yield CheckResult("addresses", Level.FAIL, error.message, error.hint)
 
 
 def _secret_files(settings: NodeSettings) -> Iterator[Path]:
-    """A signing server keeps the operator's key itself."""
+    """Yields the node's key files. The operator's key is not among them if a signing server keeps it."""
     yield settings.directory / "peer.key"
     if not settings.operator_keystore.startswith(("http://", "https://")):
         yield Path(settings.operator_keystore or settings.directory / "operator.key")
 
 
-def _journal(settings: NodeSettings) -> Iterator[CheckResult]:
+def _check_journal(settings: NodeSettings) -> Iterator[CheckResult]:
     path = settings.directory / "journal.db"
     if not path.exists():
         yield CheckResult("journal", Level.WARN, f"{path} is not there yet", "it is made when the node first starts")
@@ -117,42 +117,40 @@ def _journal(settings: NodeSettings) -> Iterator[CheckResult]:
     try:
         database = sqlite3.connect(f"{path.absolute().as_uri()}?mode=ro", uri=True, timeout=CONNECT_TIMEOUT_S)
         try:
-            found = database.execute("PRAGMA quick_check(1)").fetchone()[0]
+            verdict = database.execute("PRAGMA quick_check(1)").fetchone()[0]
         finally:
             database.close()
     except sqlite3.Error as error:
-        found = str(error)
-    if found == "ok" and (system := _file_system(path)) in NETWORK_FILE_SYSTEMS:
+        verdict = str(error)
+    if verdict == "ok" and (system := _file_system(path)) in NETWORK_FILE_SYSTEMS:
         text = f"{path} is on a network file system ({system}), where a crash can damage it"
         yield CheckResult("journal", Level.WARN, text, "put the node's directory (VEIL_DIR) on a disk of this machine")
-    elif found == "ok":
+    elif verdict == "ok":
         yield CheckResult("journal", Level.OK, "writable, and in order")
     else:
         hint = "move it away, and start the node: never restore an older one (docs/how-to/look-after-a-node.md)"
-        yield CheckResult("journal", Level.FAIL, f"{path}: {found}", hint, untrusted=True)
+        yield CheckResult("journal", Level.FAIL, f"{path}: {verdict}", hint, untrusted=True)
 
 
 def _file_system(path: Path) -> str:
-    """Returns the kind of file system that ``path`` is on; empty for not known."""
+    """Returns the kind of file system that ``path`` is on; empty if it is unknown."""
     mounts = {Path(part.mountpoint): part.fstype for part in psutil.disk_partitions(all=True)}
-    return next((mounts[place] for place in path.resolve().parents if place in mounts), "")
+    return next((mounts[parent] for parent in path.resolve().parents if parent in mounts), "")
 
 
 async def _chain(
     settings: NodeSettings, now_s: float, connect: Callable[[str], Rpc] = lambda url: Rpc(url, deadline_s=CONNECT_TIMEOUT_S)
 ) -> list[CheckResult]:
-    """Checks whether each endpoint answers, the contract is there, blocks become final, and this machine's clock agrees with
-    them.
-    """
-    found = await asyncio.gather(*(_endpoint(connect(url), settings, now_s) for url in settings.rpc_urls))
-    results = [finding for findings in found for finding in findings]
-    if not any(one.check == "contract" and one.level is Level.OK for one in results):
+    """Checks that each endpoint answers, the contract exists, blocks become final, and this machine's clock agrees."""
+    per_endpoint = await asyncio.gather(*(_endpoint(connect(url), settings, now_s) for url in settings.rpc_urls))
+    results = [finding for findings in per_endpoint for finding in findings]
+    if not any(result.check == "contract" and result.level is Level.OK for result in results):
         return results
     try:
         await check_first_block(settings.rpc_urls, Address(settings.contract), settings.contract_block)
     except ConfigInvalid as error:
-        wrong = CheckResult("contract", Level.FAIL, error.message, error.hint)
-        return [*(one for one in results if one.check != "contract" or one.level is Level.FAIL), wrong]
+        failure = CheckResult("contract", Level.FAIL, error.message, error.hint)
+        return [*(result for result in results if result.check != "contract" or result.level is Level.FAIL), failure]
     return results
 
 
@@ -165,28 +163,34 @@ async def _endpoint(rpc: Rpc, settings: NodeSettings, now_s: float) -> list[Chec
     ]
     try:
         chain_id, code, newest, final = await rpc.batch(calls)
-        number, deployed, block = int(chain_id.value(str), 16), code.value(str) != "0x", newest.value(Header)
+        chain_number, is_deployed, block = int(chain_id.value(str), 16), code.value(str) != "0x", newest.value(Header)
     except ChainUnavailable as error:
         return [CheckResult("chain", Level.FAIL, error.message, error.hint)]
     finally:
         await rpc.close()
-    found = [CheckResult("chain", Level.OK, f"{rpc.name} answers, chain {number}, block {int(block.number, 16)}")]
-    if deployed:
-        found.append(CheckResult("contract", Level.OK, settings.contract))
+    results = [CheckResult("chain", Level.OK, f"{rpc.name} answers, chain {chain_number}, block {int(block.number, 16)}")]
+    if is_deployed:
+        results.append(CheckResult("contract", Level.OK, settings.contract))
     else:
-        text = f"there is no contract at {settings.contract} on chain {number}"
-        found.append(CheckResult("contract", Level.FAIL, text, "check VEIL_CONTRACT_ADDRESS and VEIL_CHAIN_RPC", untrusted=True))
-    return [*found, _finality(settings.finality, final, int(block.number, 16)), _age(now_s - int(block.timestamp, 16), settings)]
+        text = f"there is no contract at {settings.contract} on chain {chain_number}"
+        results.append(
+            CheckResult("contract", Level.FAIL, text, "check VEIL_CONTRACT_ADDRESS and VEIL_CHAIN_RPC", untrusted=True)
+        )
+    return [
+        *results,
+        _check_finality(settings.finality, final, int(block.number, 16)),
+        _check_clock(now_s - int(block.timestamp, 16), settings),
+    ]
 
 
-def _finality(level: str, answer: RpcAnswer, newest: int) -> CheckResult:
+def _check_finality(level: str, answer: RpcAnswer, newest: int) -> CheckResult:
     if (number := finality.block_of(answer, newest)) is None:
         text = f"the chain has no {level} block, and placements wait for one before they start"
         return CheckResult("finality", Level.FAIL, text, finality.HINT)
     return CheckResult("finality", Level.OK, f"placements start once their block is {level}: now {number}")
 
 
-def _age(age_s: float, settings: NodeSettings) -> CheckResult:
+def _check_clock(age_s: float, settings: NodeSettings) -> CheckResult:
     if age_s < -CLOCK_OFF_MAX_S:
         text = f"the newest block is over {CLOCK_OFF_MAX_S} s in this machine's future: its clock is behind"
         return CheckResult("clock", Level.FAIL, text, "set the machine's clock (NTP)")
@@ -206,7 +210,7 @@ def runtime_findings(settings: NodeSettings) -> Iterator[CheckResult]:
     if settings.runtime == "kubernetes":
         yield from asyncio.run(cluster_checks.findings(settings.kubernetes))
         return
-    path, whose, setting = {
+    path, service, setting = {
         "containerd": (settings.containerd_socket, "containerd", "VEIL_CONTAINERD_SOCKET"),
         "docker": (settings.docker_socket, "the Docker API", "VEIL_DOCKER_SOCKET"),
     }[settings.runtime]
@@ -215,8 +219,8 @@ def runtime_findings(settings: NodeSettings) -> Iterator[CheckResult]:
         try:
             probe.connect(str(path))
         except OSError as error:
-            found = away(path, whose, setting, error.strerror or str(error))
-            yield CheckResult("runtime", Level.FAIL, found.message, found.hint)
+            problem = away(path, service, setting, error.strerror or str(error))
+            yield CheckResult("runtime", Level.FAIL, problem.message, problem.hint)
             return
     yield CheckResult("runtime", Level.OK, f"{path} accepts connections")
 

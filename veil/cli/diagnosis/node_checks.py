@@ -1,7 +1,7 @@
 """Turns what a node's API says of its health into results with advice. It is pure: objects in, results out.
 
-The node judges itself (:mod:`veil.node.conditions.health`) and its conditions are the truth; here they get words for an operator.
-Only the node that is asked has its own conditions, so the Node object that has them is the one that answered.
+The node judges itself (:mod:`veil.node.conditions.health`) and its conditions are the truth. This module words them for an
+operator. Only the node that is asked has its own conditions, so the Node object that has them is the one that answered.
 """
 
 from collections.abc import Iterator, Sequence
@@ -19,7 +19,7 @@ from veil.wire.released import sentences
 
 
 class Level(StrEnum):
-    """Says how a check ended. ``warn``: it works, and should not be left so. ``fail``: something does not work."""
+    """Says how a check ended. ``warn`` means that it works but needs attention, and ``fail`` that something does not work."""
 
     OK = "ok"
     WARN = "warn"
@@ -27,7 +27,7 @@ class Level(StrEnum):
 
 
 class CheckResult(NamedTuple):
-    """Holds the result of one check. ``untrusted``: not down, but something is not what it claims to be."""
+    """Holds the result of one check. ``untrusted`` means that a part is not what it claims to be, rather than down."""
 
     check: str
     level: Level
@@ -129,21 +129,21 @@ ADVICE_BY_REASON = {
 }
 """Holds the advice for conditions that have several reasons to be False."""
 
-_KINDS: tuple[type[Untrusted], ...] = (Untrusted, *Untrusted.__subclasses__())
-_UNTRUSTED = tuple(kind.__name__ for kind in _KINDS)
+_UNTRUSTED_CLASSES: tuple[type[Untrusted], ...] = (Untrusted, *Untrusted.__subclasses__())
+_UNTRUSTED = tuple(kind.__name__ for kind in _UNTRUSTED_CLASSES)
 _DIALLED = "Dialled"
 _DISPENSABLE = (_DIALLED, "GuestDiskFixed", "KeyHolders", "KeysRenewed", "LimitsKept", "LimitsEnforced")
-"""Holds conditions without which a node does its part all the same."""
+"""A node still does its work if one of these conditions is False, so they only cause a warning."""
 
 _IN_CLUSTER = "RoomHeld"
 """Only a node that runs in a Kubernetes cluster has this condition."""
 _ISOLATED = "Isolated"
 
-_IN_PART = ("BySome", "LoginNotShared", "NoCdiFile", "NoNotice")
-"""With these reasons a condition is True, and should not be left so."""
+_PARTIAL_REASONS = ("BySome", "LoginNotShared", "NoCdiFile", "NoNotice")
+"""With these reasons a condition is True, but still needs attention."""
 
-_OTHERS = "Reachable"
-_MARKS = "Eligible"
+_REACHABLE = "Reachable"
+_ELIGIBLE = "Eligible"
 """The registry gives every node this condition. For the node that answered, ``Registered`` says what it means."""
 
 _OWN = "Registered"
@@ -156,47 +156,54 @@ def own_node(nodes: Sequence[Obj]) -> Obj | None:
 
 
 def findings(nodes: Sequence[Obj]) -> Iterator[CheckResult]:
-    """Yields everything that the node's own list of Nodes tells."""
+    """Yields all checks that follow from the node's own list of Nodes."""
     own = own_node(nodes)
     if own is None:
         yield CheckResult(_OWN, Level.FAIL, "the registry does not have the node that answered under its name", ADVICE[_OWN])
     else:
-        yield from _of_conditions(own)
-        yield from _of_epoch(own, nodes)
+        yield from _check_conditions(own)
+        yield from _check_epoch(own, nodes)
     yield from _of_others(nodes, own)
 
 
 def of_next_epoch(epochs: Sequence[Obj], nodes: Sequence[Obj]) -> Iterator[CheckResult]:
-    """Yields a doubt about the dealers of the prepared epoch: they can read demands once nodes accept it."""
-    for spec in (one["spec"] for one in epochs if one["status"]["phase"] == "Next" and "mode" in one["spec"]):
-        said, todo = of_dealers(spec, nodes)
+    """Yields a warning if the prepared epoch has doubtful dealers: they can read demands once nodes accept it."""
+    for spec in (epoch["spec"] for epoch in epochs if epoch["status"]["phase"] == "Next" and "mode" in epoch["spec"]):
+        message, todo = of_dealers(spec, nodes)
         if todo:
             yield CheckResult(
                 "NextKeyDealers",
                 Level.WARN,
-                f"nodes encrypt for the next epoch once they accept it, and {said}",
+                f"nodes encrypt for the next epoch once they accept it, and {message}",
                 f"if the members have not agreed to that, have it withdrawn: `veil key retire {spec['epoch']}`",
             )
 
 
-def _of_conditions(own: Obj) -> Iterator[CheckResult]:
-    """A node in a Kubernetes cluster is meant to dial out only, and runs its operator's work also where it cannot isolate."""
+def _check_conditions(own: Obj) -> Iterator[CheckResult]:
+    """Yields a result for each of the node's own conditions.
+
+    A node in a Kubernetes cluster is meant to dial out only, and runs its operator's work even where it cannot isolate.
+    """
     in_cluster = _IN_CLUSTER in _conditions(own)
     for kind, entry in _conditions(own).items():
-        if kind in (_OTHERS, _MARKS):
+        if kind in (_REACHABLE, _ELIGIBLE):
             continue
         message = str(entry.get("message") or "")
-        said = f"{entry.get('reason', '')}: {message}" if message else str(entry.get("reason", ""))
-        if entry["status"] == "True" and entry.get("reason") not in _IN_PART:
-            yield CheckResult(kind, Level.OK, said)
+        summary = f"{entry.get('reason', '')}: {message}" if message else str(entry.get("reason", ""))
+        if entry["status"] == "True" and entry.get("reason") not in _PARTIAL_REASONS:
+            yield CheckResult(kind, Level.OK, summary)
         elif in_cluster and (kind, entry.get("reason")) == (_DIALLED, "NotPublished"):
             yield CheckResult(kind, Level.OK, "NotPublished: a node in a Kubernetes cluster dials out only")
         elif in_cluster and kind == "RuntimeReady":
-            yield CheckResult(kind, Level.FAIL, said, "run `veil doctor` in the node's pod, which asks the cluster's API server")
+            yield CheckResult(
+                kind, Level.FAIL, summary, "run `veil doctor` in the node's pod, which asks the cluster's API server"
+            )
         else:
             level = Level.WARN if kind in _DISPENSABLE or (in_cluster and kind == _ISOLATED) else Level.FAIL
             error_class = entry.get("errorClass") or sentences.error_class_in(message)
-            yield CheckResult(kind, level, said, _advice(kind, str(entry.get("reason")), error_class), error_class in _UNTRUSTED)
+            yield CheckResult(
+                kind, level, summary, _advice(kind, str(entry.get("reason")), error_class), error_class in _UNTRUSTED
+            )
 
 
 def _advice(kind: str, reason: str, error_class: str) -> str:
@@ -205,84 +212,88 @@ def _advice(kind: str, reason: str, error_class: str) -> str:
     return ADVICE_BY_REASON.get(reason) or ADVICE.get(kind, "see the node's log")
 
 
-def _of_epoch(own: Obj, nodes: Sequence[Obj]) -> Iterator[CheckResult]:
+def _check_epoch(own: Obj, nodes: Sequence[Obj]) -> Iterator[CheckResult]:
     """Yields what is public of the key epoch that the node works with."""
     epoch: Obj = (own.get("status") or {}).get("keyEpoch") or {}
     if not epoch:
         return
-    who = (
+    key_holders = (
         "one node holds the whole key"
         if epoch["mode"] == "designated"
         else f"{epoch['threshold']} of {epoch['committee']} decrypt"
     )
-    said = f"epoch {epoch['epoch']}, parameter set {epoch['parameters']}, {who}"
-    if fewest := epoch.get("organisationsToDecrypt"):
-        said += (
-            f"; {fewest} organisations together can read everything" if fewest > 1 else "; one organisation can read everything"
+    message = f"epoch {epoch['epoch']}, parameter set {epoch['parameters']}, {key_holders}"
+    if fewest_organisations := epoch.get("organisationsToDecrypt"):
+        message += (
+            f"; {fewest_organisations} organisations together can read everything"
+            if fewest_organisations > 1
+            else "; one organisation can read everything"
         )
     if epoch["mode"] == "designated":
-        yield CheckResult("KeyEpoch", Level.WARN, said, "nobody checks a designated node: hold a ceremony with a committee")
+        yield CheckResult("KeyEpoch", Level.WARN, message, "nobody checks a designated node: hold a ceremony with a committee")
     elif epoch["parameters"] == "plain":
         yield CheckResult(
-            "KeyEpoch", Level.WARN, said, "plain has too little flooding for production: hold a ceremony with flooded"
+            "KeyEpoch", Level.WARN, message, "plain has too little flooding for production: hold a ceremony with flooded"
         )
     elif epoch["committee"] < epoch["threshold"] + 1:
         yield CheckResult(
-            "KeyEpoch", Level.WARN, said, "no member to spare: a wrong decryption goes unnoticed; use a larger committee"
+            "KeyEpoch", Level.WARN, message, "no member to spare: a wrong decryption goes unnoticed; use a larger committee"
         )
-    elif fewest == 1 and epoch.get("dealers"):
-        yield CheckResult("KeyEpoch", Level.WARN, said, "rotate the keys with members and dealers of different organisations")
+    elif fewest_organisations == 1 and epoch.get("dealers"):
+        yield CheckResult("KeyEpoch", Level.WARN, message, "rotate the keys with members and dealers of different organisations")
     else:
-        yield CheckResult("KeyEpoch", Level.OK, said)
+        yield CheckResult("KeyEpoch", Level.OK, message)
     if not epoch.get("sealsMarks"):
         yield CheckResult("SealedMarks", Level.WARN, f"in epoch {epoch['epoch']} {SHOWS_ORDER}", ROTATE)
     if epoch["mode"] != "designated":
-        said, todo = of_dealers(epoch, nodes)
-        yield CheckResult("KeyDealers", Level.WARN if todo else Level.OK, said, todo)
+        message, todo = of_dealers(epoch, nodes)
+        yield CheckResult("KeyDealers", Level.WARN if todo else Level.OK, message, todo)
 
 
 def _of_others(nodes: Sequence[Obj], own: Obj | None) -> Iterator[CheckResult]:
-    """Yields members of the mesh as SWIM sees them from the node that answered."""
+    """Yields the checks of the other members, as SWIM sees them from the node that answered."""
     name = own["metadata"]["name"] if own else ""
     others = [node for node in nodes if node["metadata"]["name"] != name]
     others = [node for node in others if (node.get("status") or {}).get("phase") in ("Active", "Cordoned")]
-    away = {node["metadata"]["name"]: _conditions(node).get(_OTHERS, {}) for node in others}
-    away = {other: entry for other, entry in away.items() if entry.get("status") != "True"}
-    for other, entry in sorted(away.items()):
-        yield CheckResult("Reachable", Level.WARN, f"{other} is not reached ({entry.get('reason', 'unknown')})", ADVICE[_OTHERS])
-    marks = {node["metadata"]["name"]: _conditions(node).get(_MARKS, {}).get("reason") for node in others}
+    unreached = {node["metadata"]["name"]: _conditions(node).get(_REACHABLE, {}) for node in others}
+    unreached = {other: entry for other, entry in unreached.items() if entry.get("status") != "True"}
+    for other, entry in sorted(unreached.items()):
+        yield CheckResult(
+            "Reachable", Level.WARN, f"{other} is not reached ({entry.get('reason', 'unknown')})", ADVICE[_REACHABLE]
+        )
+    marks = {node["metadata"]["name"]: _conditions(node).get(_ELIGIBLE, {}).get("reason") for node in others}
     for marked in sorted(other for other, reason in marks.items() if reason == "MarkedDown"):
-        yield CheckResult(_MARKS, Level.WARN, f"{marked} is marked down on chain", ADVICE_BY_REASON["MarkedDown"])
-    yield from _of_dialling(others, own)
-    yield from _of_versions([*others, own] if own else others)
-    if not away:
+        yield CheckResult(_ELIGIBLE, Level.WARN, f"{marked} is marked down on chain", ADVICE_BY_REASON["MarkedDown"])
+    yield from _check_dialling(others, own)
+    yield from _check_versions([*others, own] if own else others)
+    if not unreached:
         yield CheckResult(
             "Reachable", Level.OK, f"all {len(others)} other members are alive" if others else "there are no other members"
         )
 
 
-def _of_dialling(others: Sequence[Obj], own: Obj | None) -> Iterator[CheckResult]:
+def _check_dialling(others: Sequence[Obj], own: Obj | None) -> Iterator[CheckResult]:
     """Warns of members that are reached only through others, and says if all of them depend on one."""
     members = [*others, own] if own else others
-    dialled = {str(node["metadata"]["name"]): _conditions(node).get(_DIALLED, {}).get("status") for node in members}
-    in_reach = [name for name, status in dialled.items() if status == "True"]
-    helped = sorted(name for name, status in dialled.items() if status == "False")
-    named = [name for name in helped if own is None or name != own["metadata"]["name"]]
-    if named:
-        alone = f"; without {in_reach[0]} they lose each other" if len(helped) > 1 and len(in_reach) == 1 else ""
-        said = f"no member can dial {', '.join(named)}: other members relay their messages{alone}"
-        yield CheckResult(_DIALLED, Level.WARN, said, "see what `veil doctor` says there")
+    dial_statuses = {str(node["metadata"]["name"]): _conditions(node).get(_DIALLED, {}).get("status") for node in members}
+    in_reach = [name for name, status in dial_statuses.items() if status == "True"]
+    relayed = sorted(name for name, status in dial_statuses.items() if status == "False")
+    relayed_others = [name for name in relayed if own is None or name != own["metadata"]["name"]]
+    if relayed_others:
+        single_relay_note = f"; without {in_reach[0]} they lose each other" if len(relayed) > 1 and len(in_reach) == 1 else ""
+        message = f"no member can dial {', '.join(relayed_others)}: other members relay their messages{single_relay_note}"
+        yield CheckResult(_DIALLED, Level.WARN, message, "see what `veil doctor` says there")
 
 
-def _of_versions(members: Sequence[Obj]) -> Iterator[CheckResult]:
+def _check_versions(members: Sequence[Obj]) -> Iterator[CheckResult]:
     """Warns if the members that were heard run different versions."""
     by_version: dict[str, list[str]] = {}
     for node in members:
         if version := (node.get("status") or {}).get("version"):
             by_version.setdefault(version, []).append(node["metadata"]["name"])
     if len(by_version) > 1:
-        said = "; ".join(f"{version} on {', '.join(sorted(names))}" for version, names in sorted(by_version.items()))
-        yield CheckResult("Versions", Level.WARN, said, "they work together; update the older ones, one after the other")
+        message = "; ".join(f"{version} on {', '.join(sorted(names))}" for version, names in sorted(by_version.items()))
+        yield CheckResult("Versions", Level.WARN, message, "they work together; update the older ones, one after the other")
 
 
 def _conditions(node: Obj) -> dict[str, StatusCondition]:

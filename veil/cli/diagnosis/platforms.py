@@ -1,4 +1,4 @@
-"""Notes for `veil why` on images for another processor than their node's."""
+"""Adds notes to `veil why` about images that are built for another processor than their node's."""
 
 from collections.abc import Iterator
 from contextlib import suppress
@@ -29,6 +29,6 @@ def program_notes(client: "BlockingClient", namespace: str, instance: str) -> It
     from veil.client.kinds import INSTANCES
     from veil.errors import VeilError
 
-    with suppress(VeilError):  # the diagnosis stands without a log that is away, or closed to this user
+    with suppress(VeilError):  # the diagnosis also holds if the log is unreachable, or closed to this user
         if _NOT_RUNNABLE in b"".join(client.logs(INSTANCES, instance, namespace, tail_lines=LAST_LINES)):
             yield f"its program is for another processor than its node's, or a script without #! (exec format error): {_REMEDY}"

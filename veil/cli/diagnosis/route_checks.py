@@ -1,6 +1,7 @@
 """Checks whether a node's container addresses are also used elsewhere on its machine, and picks them for a new node.
 
-The setting's default lies within podman's first network. The narrower route wins: what the other leads to is not reached then.
+The setting's default lies within podman's first network. Of two overlapping routes the narrower wins, and hides those addresses
+of the other.
 """
 
 from collections.abc import Iterator
@@ -28,11 +29,11 @@ def findings(settings: NodeSettings, table: Path = ROUTES) -> Iterator[CheckResu
     if settings.runtime != "containerd" or not table.exists():
         return
     if settings.pod_network is not None:
-        yield _pod_network(settings.pod_network, settings.network_subnet, table)
-    root, subnet, there = settings.directory / "networks", settings.network_subnet, [*routes(table.read_text())]
-    own, bridge = interfaces(root), bridge_name(root)
-    found = [route for route in there if route.interface not in own and route.to.overlaps(subnet)]
-    others = [f"{route.to} ({route.interface})" for route in found]
+        yield _check_pod_network(settings.pod_network, settings.network_subnet, table)
+    root, subnet, all_routes = settings.directory / "networks", settings.network_subnet, [*routes(table.read_text())]
+    own_interfaces, bridge = interfaces(root), bridge_name(root)
+    overlapping = [route for route in all_routes if route.interface not in own_interfaces and route.to.overlaps(subnet)]
+    others = [f"{route.to} ({route.interface})" for route in overlapping]
     if not others:
         yield CheckResult("routes", Level.OK, f"{subnet} overlaps with no other route of this machine")
         return
@@ -41,12 +42,12 @@ def findings(settings: NodeSettings, table: Path = ROUTES) -> Iterator[CheckResu
         Level.WARN,
         f"{subnet} overlaps with {', '.join(others)}: instances' addresses hide those of that network",
         "drain the node, set VEIL_NETWORK_SUBNET to an unused range, "
-        + (f"`ip link delete {bridge}`, " if any(route.interface == bridge for route in there) else "")
+        + (f"`ip link delete {bridge}`, " if any(route.interface == bridge for route in all_routes) else "")
         + "start it again",
     )
 
 
-def _pod_network(network: IPv4Network, subnet: IPv4Network, table: Path) -> CheckResult:
+def _check_pod_network(network: IPv4Network, subnet: IPv4Network, table: Path) -> CheckResult:
     others = [f"{route.to} ({route.interface})" for route in routes_into(network, table)]
     others += ["VEIL_NETWORK_SUBNET"] if subnet.overlaps(network) else []
     if not others:

@@ -14,8 +14,8 @@ LACKS_A_PLACE = ("NoNodeFits", "NoRoomForGroup", "NoPlaceApart", "DataStays")
 
 def way_out(workload: Obj, reason: str) -> str:
     """Returns the advice for one of LACKS_A_PLACE if a further node cannot help the workload; empty if it can."""
-    if found := crowdings(workload):
-        return f"Change the workload: no further node can help, because {found[0].message}."
+    if conflicts := crowdings(workload):
+        return f"Change the workload: no further node can help, because {conflicts[0].message}."
     if reason != "DataStays" and most_selected((workload.get("spec") or {}).get("placement") or {}, "Node"):
         return "It selects its nodes by name. Select others, ask for less, or ask their operators for room and permission."
     return ""
@@ -24,16 +24,16 @@ def way_out(workload: Obj, reason: str) -> str:
 def affinity_notes(placement: Obj, nodes: list[Obj]) -> Iterator[str]:
     """Yields why each term of the nodeAffinity matches no Active node, unless some node matches."""
     affinity, labels = affinity_of(placement), [_labels(node) for node in _active(nodes)]
-    if not labels or any(matches(affinity, one) for one in labels):
+    if not labels or any(matches(affinity, node_labels) for node_labels in labels):
         return
     for term in affinity:
-        failed = [test for test in term if not any(matches(((test,),), one) for one in labels)]
-        for test in failed:
-            values = ", ".join(sorted({one[test.key] for one in labels if test.key in one}))
-            there = f"they have {values}" if values else "none has the label"
-            yield f"nodeAffinity: no Active node has {_worded(test)} ({there})"
-        if not failed:
-            yield f"nodeAffinity: no Active node has all of {' and '.join(map(_worded, term))}"
+        failed_tests = [test for test in term if not any(matches(((test,),), node_labels) for node_labels in labels)]
+        for test in failed_tests:
+            values = ", ".join(sorted({node_labels[test.key] for node_labels in labels if test.key in node_labels}))
+            actual = f"they have {values}" if values else "none has the label"
+            yield f"nodeAffinity: no Active node has {_describe_test(test)} ({actual})"
+        if not failed_tests:
+            yield f"nodeAffinity: no Active node has all of {' and '.join(map(_describe_test, term))}"
 
 
 def apart_notes(placement: Obj, nodes: list[Obj]) -> Iterator[str]:
@@ -44,16 +44,16 @@ def apart_notes(placement: Obj, nodes: list[Obj]) -> Iterator[str]:
     for rule in (rule for rule in rules if not rule.get("preferred")):
         noun, skew, count = rule["by"].lower(), rule.get("maxSkew", 0), domains.get(rule["by"])
         allows = f"at most {skew} more than the emptiest" if skew else "at most one replica"
-        there = "" if count is None else f", and the matching nodes make {count} {noun}{'' if count == 1 else 's'}"
-        yield f"each {noun} may have {allows}{there}"
+        count_note = "" if count is None else f", and the matching nodes make {count} {noun}{'' if count == 1 else 's'}"
+        yield f"each {noun} may have {allows}{count_note}"
 
 
 def trial_message(workload: Obj) -> str:
     """Returns what has come of a trial so far."""
-    ended = (workload.get("status") or {}).get("trial")
-    if not ended:
+    outcome = (workload.get("status") or {}).get("trial")
+    if not outcome:
         return "its places are not counted yet"
-    return f"there was a place for {ended['places']} of {ended['replicas']} replicas ({ended['reason']})"
+    return f"there was a place for {outcome['places']} of {outcome['replicas']} replicas ({outcome['reason']})"
 
 
 def _active(nodes: list[Obj]) -> list[Obj]:
@@ -65,5 +65,5 @@ def _labels(node: Obj) -> Mapping[str, str]:
     return labels
 
 
-def _worded(test: LabelTest) -> str:
+def _describe_test(test: LabelTest) -> str:
     return f"{test.key} {test.operator}" + (f" [{', '.join(test.values)}]" if test.values else "")

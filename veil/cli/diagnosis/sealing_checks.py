@@ -9,12 +9,12 @@ from veil.wire.compatibility import SEALED_BY_DEFAULT, release_of
 
 
 def findings(client: BlockingClient) -> Iterator[CheckResult]:
-    """Yields a warning if it does not. Raises what the client raises."""
+    """Yields a warning if the cluster does not seal new Workloads by default. Raises what the client raises."""
     spec = policy_spec(client)
     if "profile" not in spec or spec.get("sealedByDefault"):
         return
     todo = "have the administrators run `veil policy set --sealed-by-default yes"
     if not SEALED_BY_DEFAULT.is_in(release_of(spec.get("leastVersion", ""))):
         todo = f"update all nodes, then {todo} --least-version {SEALED_BY_DEFAULT.version}"
-    said = "all members can read the template of a new Workload, unless it sets confidential"
-    yield CheckResult("SealedByDefault", Level.WARN, said, f"{todo}`")
+    message = "all members can read the template of a new Workload, unless it sets confidential"
+    yield CheckResult("SealedByDefault", Level.WARN, message, f"{todo}`")

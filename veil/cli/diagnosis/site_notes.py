@@ -1,6 +1,6 @@
 """Adds to `veil why` which site refuses what, whom to ask, and what that operator would run. Pure.
 
-An Instance's message names images and datasets by their places (:mod:`veil.wire.site_rules`); the template has their names.
+An Instance's message names images and datasets by their positions (:mod:`veil.wire.site_rules`); the template has their names.
 """
 
 import shlex
@@ -22,7 +22,7 @@ def site_notes(message: str, workload: Obj, owner: str, nodes: list[Obj]) -> Ite
         yield f"{name} {_refused(refusal, needs, datasets, owner)}"
         if name != UNNAMED and refusal.rule is not SiteRule.RULES_PENDING:
             yield _whom_to_ask(name, statuses.get(name, {}), datasets)
-            yield from (f"the operator would run, on {name}: {one}" for one in _commands(refusal, needs, datasets, owner))
+            yield from (f"the operator would run, on {name}: {command}" for command in _commands(refusal, needs, datasets, owner))
 
 
 def dataset_notes(workload: Obj, nodes: list[Obj]) -> Iterator[str]:
@@ -34,25 +34,25 @@ def dataset_notes(workload: Obj, nodes: list[Obj]) -> Iterator[str]:
 
 
 def _refused(refusal: SiteRefusal, needs: MachineNeeds, datasets: Sequence[str], owner: str) -> str:
-    image, of = _image(refusal, needs), " and ".join(datasets) or "its dataset"
+    image, dataset_names = _image(refusal, needs), " and ".join(datasets) or "its dataset"
     return {
-        SiteRule.IMAGE_NOT_APPROVED: f"has not approved the image {image} for {of}",
+        SiteRule.IMAGE_NOT_APPROVED: f"has not approved the image {image} for {dataset_names}",
         SiteRule.IMAGE_NOT_SIGNED: f"finds no signature of a signer that it trusts on the image {image}",
-        SiteRule.DATASET_MISUSED: f"forbids something that the template asks for beside {of}",
-        SiteRule.DATASET_UNAVAILABLE: f"cannot provide {of}",
+        SiteRule.DATASET_MISUSED: f"forbids something that the template asks for beside {dataset_names}",
+        SiteRule.DATASET_UNAVAILABLE: f"cannot provide {dataset_names}",
         SiteRule.RULES_PENDING: "is still checking its rules",
-        SiteRule.OWNER_NOT_APPROVED: f"has not approved the owner {owner} for {of}",
+        SiteRule.OWNER_NOT_APPROVED: f"has not approved the owner {owner} for {dataset_names}",
     }[refusal.rule]
 
 
 def _commands(refusal: SiteRefusal, needs: MachineNeeds, datasets: Sequence[str], owner: str) -> list[str]:
     """Returns the commands that would lift the refusal. They are quoted, because another person is to paste them."""
     image = _image(refusal, needs)
-    pinned = shlex.quote(image) if "@" in image else f"{shlex.quote(image)}@DIGEST (`veil dataset list` shows the digest)"
-    approved = {SiteRule.IMAGE_NOT_APPROVED: pinned, SiteRule.OWNER_NOT_APPROVED: f"--owner {shlex.quote(owner)}"}
-    if refusal.rule not in approved:
+    pinned_image = shlex.quote(image) if "@" in image else f"{shlex.quote(image)}@DIGEST (`veil dataset list` shows the digest)"
+    approve_arguments = {SiteRule.IMAGE_NOT_APPROVED: pinned_image, SiteRule.OWNER_NOT_APPROVED: f"--owner {shlex.quote(owner)}"}
+    if refusal.rule not in approve_arguments:
         return []
-    return [f"veil dataset approve {shlex.quote(name)} {approved[refusal.rule]}" for name in datasets or ["DATASET"]]
+    return [f"veil dataset approve {shlex.quote(name)} {approve_arguments[refusal.rule]}" for name in datasets or ["DATASET"]]
 
 
 def _image(refusal: SiteRefusal, needs: MachineNeeds) -> str:
@@ -63,8 +63,8 @@ def _image(refusal: SiteRefusal, needs: MachineNeeds) -> str:
 
 def _whom_to_ask(name: str, status: Obj, datasets: Sequence[str]) -> str:
     contacts = dict.fromkeys((_offer(status, dataset) or {}).get("contact", "") for dataset in datasets)
-    reached = ", ".join(filter(None, contacts))
-    return f"ask the operator of {name}, {status.get('operator', 'unknown here')}" + (f": {reached}" if reached else "")
+    contact_text = ", ".join(filter(None, contacts))
+    return f"ask the operator of {name}, {status.get('operator', 'unknown here')}" + (f": {contact_text}" if contact_text else "")
 
 
 def _offer(status: Obj, dataset: str) -> Obj | None:

@@ -1,4 +1,4 @@
-"""Shows an operator what the registry's timelock is to do, and whether there is time to leave before it."""
+"""Shows an operator what the registry's timelock has scheduled, and whether there is time to leave before it."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -30,27 +30,27 @@ def findings(directory: Path) -> list[CheckResult]:
 async def _findings(directory: Path) -> list[CheckResult]:
     settings = load_settings(directory)
     chain = UnsignedRegistry(settings.rpc_urls, Address(settings.contract), None, deploy_block=settings.contract_block)
-    found = []
+    results = []
     try:
         await chain.start()
-        async for result in _checked(chain, settings.contract_block):
-            found.append(result)
+        async for result in _check_governance(chain, settings.contract_block):
+            results.append(result)
     except VeilError as error:
-        check, what = ("registry", "its rules") if found else ("scheduled", "what is scheduled")
-        found.append(CheckResult(check, Level.WARN, f"{what} cannot be read: {error.message}", error.hint))
+        check, subject = ("registry", "its rules") if results else ("scheduled", "what is scheduled")
+        results.append(CheckResult(check, Level.WARN, f"{subject} cannot be read: {error.message}", error.hint))
     finally:
         await chain.close()
-    return found
+    return results
 
 
-async def _checked(chain: RegistryChain, near_block: int) -> AsyncIterator[CheckResult]:
+async def _check_governance(chain: RegistryChain, near_block: int) -> AsyncIterator[CheckResult]:
     governing = await upgrades.governing_of(chain, near_block)
     if governing is None:
         return
-    waiting = [shown(one, chain.registry) for one in await governing.waiting()]
-    for one in waiting:
-        yield CheckResult("scheduled", Level.WARN, f"from {one['readyAt']} on: {'; '.join(one['does'])}", TODO)
-    if not waiting:
+    operations = [shown(operation, chain.registry) for operation in await governing.waiting()]
+    for operation in operations:
+        yield CheckResult("scheduled", Level.WARN, f"from {operation['readyAt']} on: {'; '.join(operation['does'])}", TODO)
+    if not operations:
         yield CheckResult("scheduled", Level.OK, "no change of the registry is coming")
     terms = await chain.stake_terms()
     periods = terms.unbond_period_s, terms.resolve_period_s

@@ -21,8 +21,8 @@ def findings(settings: NodeSettings) -> Iterator[CheckResult]:
         yield CheckResult(CHECK, Level.WARN, message, f"lend from a node with containerd to hide them: {_PAGE}")
         return
     # The classes are listed from the weakest on, and the node offers none before ``runtime_least``.
-    offered = dropwhile(lambda entry: settings.runtime_least not in ("", entry[0]), settings.runtimes or [(RUNC, "")])
-    for name, program in offered:
+    offered_classes = dropwhile(lambda entry: settings.runtime_least not in ("", entry[0]), settings.runtimes or [(RUNC, "")])
+    for name, program in offered_classes:
         check = CHECK if name == RUNC else f"{CHECK} in {name}"
         if program not in ("", RUNC_SHIM):
             yield CheckResult(check, Level.WARN, _what_guests_see(program), f"offer only runc if that matters: {_PAGE}")

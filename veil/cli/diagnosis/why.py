@@ -1,8 +1,8 @@
 """Implements `veil why`, which explains why a replica does not run or a workload is not complete, and what to do.
 
-It reads what the node's API shows anyway (conditions and reasons) and adds words. It gives the class of reason and its meaning.
-No capacity or demand comes into it: there is none in a status, and nothing else is asked. Instances that wait for the same reason
-are reported together.
+It reads what the node's API shows anyway (conditions and reasons) and adds each reason's class and meaning. It uses no capacity
+or demand: a status has none, and the command asks for nothing else. Instances that wait for the same reason are reported
+together.
 """
 
 from collections.abc import Iterator, Sequence
@@ -41,7 +41,7 @@ class Diagnosis(NamedTuple):
     since: str
     notes: tuple[str, ...] = ()
     todo: str = ""
-    """Takes the place of the reason's own advice, where the notes rule that out."""
+    """Replaces the reason's own advice, where the notes rule that advice out."""
 
     @property
     def cause(self) -> Cause:
@@ -74,7 +74,7 @@ def why(connection: NodeConnection, target: str | None, reason: str | None, outp
     if (target is None) == (reason is None):
         raise ConfigInvalid("name either an object or --reason", hint="`veil why hello-1-0`, `veil why wl/hello`")
     if target is None:
-        diagnoses = [_of_reason(str(reason))]
+        diagnoses = [_diagnose_reason(str(reason))]
         where = ""
     else:
         where = connection.namespace(namespace)
@@ -89,21 +89,21 @@ def why(connection: NodeConnection, target: str | None, reason: str | None, outp
         click.echo(in_namespace("\n\n".join("\n".join(_text(diagnosis, where)) for diagnosis in diagnoses), namespace))
 
 
-def _of_reason(reason: str) -> Diagnosis:
+def _diagnose_reason(reason: str) -> Diagnosis:
     from veil.errors import ConfigInvalid, did_you_mean
 
-    known = {name.lower(): name for name in EXPLANATIONS}
-    if reason.lower() not in known:
+    reasons_by_lower_name = {name.lower(): name for name in EXPLANATIONS}
+    if reason.lower() not in reasons_by_lower_name:
         hint = did_you_mean(reason, EXPLANATIONS).strip() or f"one of: {', '.join(sorted(EXPLANATIONS))}"
         raise ConfigInvalid(f"there is no reason {reason!r}", hint=hint)
-    return Diagnosis("", (), "", known[reason.lower()], "", "")
+    return Diagnosis("", (), "", reasons_by_lower_name[reason.lower()], "", "")
 
 
-# what is found
+# finding the diagnoses
 
 
-def _diagnoses(client: "BlockingClient", target: str, where: str) -> list[Diagnosis]:
-    """Raises NotFound."""
+def _diagnoses(client: "BlockingClient", target: str, namespace: str) -> list[Diagnosis]:
+    """Returns the diagnoses of the object that ``target`` names. Raises NotFound."""
     from veil.cli.diagnosis.claim_notes import condition_of
     from veil.cli.missing import ObjectMissing
     from veil.client.kinds import CLAIMS, GITSOURCES, HTTPROUTES, INGRESSES, INSTANCES, NODES, PODS, SERVICES, WORKLOADS, find
@@ -112,13 +112,13 @@ def _diagnoses(client: "BlockingClient", target: str, where: str) -> list[Diagno
     kind, slash, name = target.rpartition("/")
     resource = find(kind) if slash else INSTANCES
     if resource == GITSOURCES and name:
-        return [of_source(client.get(GITSOURCES, name, where))]
+        return [of_source(client.get(GITSOURCES, name, namespace))]
     if resource == SERVICES and name:
-        return of_service(client.get(SERVICES, name, where))
+        return of_service(client.get(SERVICES, name, namespace))
     if resource in (INGRESSES, HTTPROUTES) and name:
-        return [of_ingress(client.get(INGRESSES, name, where))]
+        return [of_ingress(client.get(INGRESSES, name, namespace))]
     if resource.kind == CLAIMS.kind and name:
-        claim = client.get(CLAIMS, name, where)
+        claim = client.get(CLAIMS, name, namespace)
         states = {"Bound": condition_of(claim), "BackedUp": find_condition(claim, "BackedUp")}
         return [_diagnosis(CLAIMS.kind, claim, kind, entry) for kind, entry in states.items() if entry]
     if resource.is_workload:
@@ -126,61 +126,73 @@ def _diagnoses(client: "BlockingClient", target: str, where: str) -> list[Diagno
     if resource not in (INSTANCES, WORKLOADS, PODS) or not name:
         hint = "name an instance, workload/NAME, pvc/NAME, service/NAME, ingress/NAME or gitsource/NAME; or use `veil describe`"
         raise ConfigInvalid(f"`veil why` cannot explain {target!r}", hint=hint)
-    if resource != WORKLOADS and (instance := instance_called(client, name, where)):
-        return _of_departed(client.find(WORKLOADS, instance["spec"]["workload"], where) or {}) or of_instance(instance)
-    workload = client.find(WORKLOADS, name, where) if resource != INSTANCES or not slash else None  # a single Pod is one
+    if resource != WORKLOADS and (instance := instance_called(client, name, namespace)):
+        return _diagnose_departed_owner(client.find(WORKLOADS, instance["spec"]["workload"], namespace) or {}) or of_instance(
+            instance
+        )
+    workload = client.find(WORKLOADS, name, namespace) if resource != INSTANCES or not slash else None  # a single Pod is one
     if workload is None and target == "keys":
         return [of_keys(client.list(NODES)["items"])]
     if workload is None:
         kinds = (WORKLOADS if resource == WORKLOADS else INSTANCES,) if slash else (INSTANCES, WORKLOADS)
-        raise ObjectMissing(client, name, where, *kinds)
-    listed = client.list(INSTANCES, where, labels=f"veil.dev/workload={name}")["items"]
-    return of_workload(workload, listed) + misread_by(workload, client.list(NODES)["items"])
+        raise ObjectMissing(client, name, namespace, *kinds)
+    instances = client.list(INSTANCES, namespace, labels=f"veil.dev/workload={name}")["items"]
+    return of_workload(workload, instances) + misread_by(workload, client.list(NODES)["items"])
 
 
 def of_instance(instance: Obj) -> list[Diagnosis]:
-    """Returns the condition that keeps it back (or says that it runs), then what else is not as it should be."""
+    """Returns a diagnosis of the condition that holds the instance back, or says that it runs.
+
+    One follows for each further condition that is False.
+    """
     status = instance.get("status") or {}
     conditions = {entry["type"]: entry for entry in conditions_of(instance)}
     placed, ready = conditions.pop("Placed", {}), conditions.pop("Ready", {})
-    main = ("Placed", placed) if placed.get("status") != "True" else ("Ready", ready)
-    reason = str(main[1].get("reason") or status.get("reason") or "")
-    found = [_diagnosis("Instance", instance, main[0], main[1] | {"reason": reason})]
-    found += [_diagnosis("Instance", instance, kind, entry) for kind, entry in conditions.items() if entry["status"] == "False"]
-    return found
+    main_condition = ("Placed", placed) if placed.get("status") != "True" else ("Ready", ready)
+    reason = str(main_condition[1].get("reason") or status.get("reason") or "")
+    diagnoses = [_diagnosis("Instance", instance, main_condition[0], main_condition[1] | {"reason": reason})]
+    diagnoses += [
+        _diagnosis("Instance", instance, kind, entry) for kind, entry in conditions.items() if entry["status"] == "False"
+    ]
+    return diagnoses
 
 
 def of_workload(workload: Obj, instances: list[Obj]) -> list[Diagnosis]:
-    """Returns what keeps its instances back, those of one reason together; its own conditions where no instance says more."""
-    if departed := _of_departed(workload):
+    """Returns what holds the workload's instances back, with one diagnosis for all that share a reason.
+
+    It adds the workload's own conditions where no instance says more.
+    """
+    if departed := _diagnose_departed_owner(workload):
         return departed
     if (workload.get("spec") or {}).get("trial"):
-        return _of_trial(workload)
-    grouped: dict[tuple[str, str], Diagnosis] = {}
+        return _diagnose_trial(workload)
+    by_reason: dict[tuple[str, str], Diagnosis] = {}
     for instance in instances:
         for diagnosis in of_instance(instance):
             if diagnosis.cause is Cause.WELL:
                 continue
-            before = grouped.setdefault((diagnosis.condition, diagnosis.reason), diagnosis)
-            if before is not diagnosis:
-                grouped[diagnosis.condition, diagnosis.reason] = before._replace(subjects=before.subjects + diagnosis.subjects)
+            first = by_reason.setdefault((diagnosis.condition, diagnosis.reason), diagnosis)
+            if first is not diagnosis:
+                by_reason[diagnosis.condition, diagnosis.reason] = first._replace(subjects=first.subjects + diagnosis.subjects)
     conditions = conditions_of(workload)
-    over = [entry for entry in conditions if entry["type"] == "Failed" and entry["status"] == "True"]
-    against = over or [entry for entry in conditions if entry["type"] != "Failed" and entry["status"] == "False"]
-    reasons = {diagnosis.reason for diagnosis in grouped.values()}
-    own = [entry for entry in against if entry.get("reason") not in reasons]
-    if grouped or len(own) > 1:  # why nobody is ready says more than that nobody is
-        own = [entry for entry in own if entry["type"] != "Reachable"]
-    if not grouped and not own:
-        main = {entry.get("reason"): entry for entry in reversed(conditions) if entry["type"] in ("Placed", "Available")}
-        own = list(reversed(main.values())) or [{"type": "Placed"}]
-    found = [_diagnosis("Workload", workload, entry["type"], entry) for entry in own]
-    if all(one.condition != "Placed" for one in grouped.values()) and any(map(_needs_the_user, grouped.values())):
-        found = [one._replace(todo=MEND_FIRST) if one.reason == "Placing" else one for one in found]
-    return found + list(grouped.values())
+    failures = [entry for entry in conditions if entry["type"] == "Failed" and entry["status"] == "True"]
+    unmet = failures or [entry for entry in conditions if entry["type"] != "Failed" and entry["status"] == "False"]
+    reasons = {diagnosis.reason for diagnosis in by_reason.values()}
+    own_entries = [entry for entry in unmet if entry.get("reason") not in reasons]
+    if by_reason or len(own_entries) > 1:  # the reason why no replica is ready says more than the bare fact
+        own_entries = [entry for entry in own_entries if entry["type"] != "Reachable"]
+    if not by_reason and not own_entries:
+        main_entries = {entry.get("reason"): entry for entry in reversed(conditions) if entry["type"] in ("Placed", "Available")}
+        own_entries = list(reversed(main_entries.values())) or [{"type": "Placed"}]
+    diagnoses = [_diagnosis("Workload", workload, entry["type"], entry) for entry in own_entries]
+    if all(diagnosis.condition != "Placed" for diagnosis in by_reason.values()) and any(map(_needs_the_user, by_reason.values())):
+        diagnoses = [
+            diagnosis._replace(todo=MEND_FIRST) if diagnosis.reason == "Placing" else diagnosis for diagnosis in diagnoses
+        ]
+    return diagnoses + list(by_reason.values())
 
 
-def _of_departed(workload: Obj) -> list[Diagnosis]:
+def _diagnose_departed_owner(workload: Obj) -> list[Diagnosis]:
     """Returns the one diagnosis of a workload whose organisation is no member: what its instances last reported is outdated."""
     placed = find_condition(workload, "Placed")
     return [_diagnosis("Workload", workload, "Placed", placed)] if placed.get("reason") == "OwnerDeparted" else []
@@ -190,29 +202,29 @@ def _needs_the_user(diagnosis: Diagnosis) -> bool:
     return diagnosis.cause not in (Cause.WELL, Cause.IN_PROGRESS)
 
 
-def _of_trial(trial: Obj) -> list[Diagnosis]:
-    """Says that it is a question, and why its search waits or found too few places."""
+def _diagnose_trial(trial: Obj) -> list[Diagnosis]:
+    """Returns a diagnosis that says that this is a trial, and one for why its search waits or found too few places."""
     from veil.cli.diagnosis.rule_notes import trial_message
 
     status = trial.get("status") or {}
     placed = find_condition(trial, "Placed")
-    ended = status.get("trial")
-    against = [] if ended and ended["places"] >= ended["replicas"] else [ended or placed]
-    entries: list[StatusCondition] = [{"reason": "Trial", "message": trial_message(trial)}, *against]
-    todo = "Change the workload or the cluster, and ask again: an answered trial is not retried." if ended else ""
+    outcome = status.get("trial")
+    obstacles = [] if outcome and outcome["places"] >= outcome["replicas"] else [outcome or placed]
+    entries: list[StatusCondition] = [{"reason": "Trial", "message": trial_message(trial)}, *obstacles]
+    todo = "Change the workload or the cluster, and ask again: an answered trial is not retried." if outcome else ""
     question, *reasons = (_diagnosis("Workload", trial, "Placed", entry) for entry in entries)
-    return [question, *(one._replace(todo=todo) for one in reasons)]
+    return [question, *(diagnosis._replace(todo=todo) for diagnosis in reasons)]
 
 
 def of_service(service: Obj) -> list[Diagnosis]:
-    """Returns what keeps clients from it, inside and outside; else that it is reached."""
+    """Returns what keeps clients inside and outside from the Service. If nothing does, it says that they reach it."""
     conditions = conditions_of(service)
-    against = [entry for entry in conditions if entry["status"] != "True"]
-    return [_diagnosis("Service", service, entry["type"], entry) for entry in against or conditions or [{"type": "Reachable"}]]
+    unmet = [entry for entry in conditions if entry["status"] != "True"]
+    return [_diagnosis("Service", service, entry["type"], entry) for entry in unmet or conditions or [{"type": "Reachable"}]]
 
 
 def of_ingress(ingress: Obj) -> Diagnosis:
-    """Returns the diagnosis of its only condition, which says whether its sites are served."""
+    """Returns the diagnosis of the Ingress's only condition, which says whether its sites are served."""
     conditions = conditions_of(ingress) or [{"type": "Ready"}]
     return _diagnosis("Ingress", ingress, conditions[0]["type"], conditions[0])
 
@@ -272,7 +284,7 @@ def _with_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> D
         placement = _placement_of(client, where, diagnosis)
         return diagnosis._replace(notes=tuple(apart_notes(placement, client.list(NODES)["items"])))
     if diagnosis.kind == "Instance" and diagnosis.reason in ("DataStays", "WaitingForClaim"):
-        return _for_claims(client, where, diagnosis)
+        return _with_claim_notes(client, where, diagnosis)
     if diagnosis.kind == "Instance" and diagnosis.reason == "ObjectMissing":
         return diagnosis._replace(notes=tuple(missing_notes(client, where, _workload_of(client, where, diagnosis))))
     if diagnosis.kind == "Instance" and diagnosis.cause is Cause.CONTAINER:
@@ -297,8 +309,10 @@ def _with_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> D
     if diagnosis.cause is Cause.LEAVE_NEEDED:
         placement, owner = _placement_of(client, where, diagnosis), _owner_of(client, where)
         nodes = client.list(NODES)["items"]
-        named = _organisation_notes(client, where, placement, nodes)
-        return diagnosis._replace(notes=(*apart_notes(placement, nodes), *named, *leave_notes(placement, owner, nodes)))
+        organisation_notes = _organisation_notes(client, where, placement, nodes)
+        return diagnosis._replace(
+            notes=(*apart_notes(placement, nodes), *organisation_notes, *leave_notes(placement, owner, nodes))
+        )
     if diagnosis.cause in (Cause.QUORUM_MISSING, Cause.KEYS_MISSING, Cause.DECRYPTION_UNCHECKED, Cause.BUDGET_SPENT):
         return with_node_notes(diagnosis, client.list(NODES)["items"])
     return diagnosis
@@ -324,12 +338,12 @@ def _with_standstill(client: "BlockingClient", diagnoses: list[Diagnosis]) -> li
         return diagnoses
     if node is None:
         return diagnoses
-    standstill, advised = _diagnosis("Node", node, BLOCKS_COME, standstill_condition([node])), []
+    standstill, with_advice = _diagnosis("Node", node, BLOCKS_COME, standstill_condition([node])), []
     for diagnosis in diagnoses:
         waits = diagnosis.cause in (Cause.IN_PROGRESS, Cause.NODE_LOST) and diagnosis.condition in ("Placed", "Progressing")
         is_stuck = waits and standstill.reason == WORKLOADS_WAIT
-        advised.append(diagnosis._replace(todo=f"It waits for the chain: see {BLOCKS_COME}.") if is_stuck else diagnosis)
-    return [*advised, standstill]
+        with_advice.append(diagnosis._replace(todo=f"It waits for the chain: see {BLOCKS_COME}.") if is_stuck else diagnosis)
+    return [*with_advice, standstill]
 
 
 def with_node_notes(diagnosis: Diagnosis, nodes: list[Obj]) -> Diagnosis:
@@ -362,8 +376,11 @@ def _placement_of(client: "BlockingClient", where: str, diagnosis: Diagnosis) ->
     return {**placement, "nodeSelector": {**(placement.get("nodeSelector") or {}), **selecting(spec.get("template") or {})}}
 
 
-def _for_claims(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> Diagnosis:
-    """A replica's status says only that its data is not there for it. Its claims say whether their owner has to decide."""
+def _with_claim_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> Diagnosis:
+    """Adds the state of the replica's claims, which shows whether their owner has to decide something.
+
+    The replica's own status says only that its data is not available.
+    """
     from veil.cli.diagnosis.backup_notes import backup_notes
     from veil.cli.diagnosis.claim_notes import condition_of, waiting_notes
     from veil.client.kinds import CLAIMS, INSTANCES, NODES
@@ -371,8 +388,8 @@ def _for_claims(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> D
 
     workload = _workload_of(client, where, diagnosis)
     claims = claims_in(workload, client.list(CLAIMS, where)["items"])
-    if held := [one["message"] for one in map(condition_of, claims) if one["reason"] == "DataHeld"]:
-        return diagnosis._replace(reason="DataHeld", message="", notes=tuple(held))
+    if held_messages := [condition["message"] for condition in map(condition_of, claims) if condition["reason"] == "DataHeld"]:
+        return diagnosis._replace(reason="DataHeld", message="", notes=tuple(held_messages))
     if diagnosis.reason == "WaitingForClaim":
         return diagnosis._replace(notes=tuple(waiting_notes(claims)))
     replica = (client.find(INSTANCES, diagnosis.subjects[0], where) or {"spec": {}})["spec"].get("replica", 0)
@@ -385,9 +402,9 @@ def _organisation_notes(client: "BlockingClient", where: str, placement: Obj, no
     from veil.manifest.validation.secret_reach import unknown_notes
     from veil.manifest.values.organisations import FIELD, named_in
 
-    if named := placement.get(FIELD) or named_in(client.find(NAMESPACES, where)):
-        yield f"{'it' if placement.get(FIELD) else 'its namespace'} allows only nodes of {', '.join(named)}"
-        yield from unknown_notes(named, nodes)
+    if organisations := placement.get(FIELD) or named_in(client.find(NAMESPACES, where)):
+        yield f"{'it' if placement.get(FIELD) else 'its namespace'} allows only nodes of {', '.join(organisations)}"
+        yield from unknown_notes(organisations, nodes)
 
 
 def _owner_of(client: "BlockingClient", where: str) -> str:
@@ -397,18 +414,22 @@ def _owner_of(client: "BlockingClient", where: str) -> str:
 
 
 def missing_notes(client: "BlockingClient", where: str, workload: Obj) -> Iterator[str]:
-    """Yields what its template names and is not there, as far as this node can read it."""
+    """Yields the missing objects that the workload's template names, as far as this node can read the template."""
     from veil.client.kinds import CLAIMS, find
     from veil.manifest.references import references
 
-    for one in dict.fromkeys(references((workload.get("spec") or {}).get("template") or {})):
-        if not one.optional and client.find(find(one.kind), one.name, where) is None:
-            back = f": if it was deleted, `veil undelete pvc/{one.name}` takes it back" if one.kind == CLAIMS.kind else ""
-            yield f"there is no {one} in namespace {where}{back}"
+    for reference in dict.fromkeys(references((workload.get("spec") or {}).get("template") or {})):
+        if not reference.optional and client.find(find(reference.kind), reference.name, where) is None:
+            undelete_hint = (
+                f": if it was deleted, `veil undelete pvc/{reference.name}` takes it back"
+                if reference.kind == CLAIMS.kind
+                else ""
+            )
+            yield f"there is no {reference} in namespace {where}{undelete_hint}"
 
 
 def data_notes(workload: Obj, replica: int, nodes: list[Obj]) -> Iterator[str]:
-    """Yields where its data is, if it has any: no other node can run it."""
+    """Yields where the replica's data is, if it has any: no other node can run the replica."""
     from veil.identity import parse_peer_id
     from veil.manifest.steering import places_of
     from veil.wire.steering import APART, is_at
@@ -420,9 +441,11 @@ def data_notes(workload: Obj, replica: int, nodes: list[Obj]) -> Iterator[str]:
     for node in nodes if place else ():
         status = node.get("status") or {}
         if is_at(place, parse_peer_id(status["peerID"])):
-            reached = find_condition(node, "Reachable")
-            away = "" if reached.get("status") == "True" else f", which is not reached from here ({reached.get('reason', '')})"
-            yield f"its data is on {node['metadata']['name']}{away}: no other node can run it"
+            reachable = find_condition(node, "Reachable")
+            unreached_note = (
+                "" if reachable.get("status") == "True" else f", which is not reached from here ({reachable.get('reason', '')})"
+            )
+            yield f"its data is on {node['metadata']['name']}{unreached_note}: no other node can run it"
             return
     if place:
         yield f"its data is on a node that has left (its peer ID ends with {place} in hexadecimal): no other node can run it"
@@ -434,12 +457,12 @@ def leave_notes(placement: Obj, owner: str, nodes: list[Obj]) -> Iterator[str]:
     from veil.types import GIVEN
     from veil.wire.offers import LEAVE_LABEL
 
-    shown = 0
+    named_count = 0
     for node in nodes:
         status, labels = node.get("status") or {}, node["metadata"].get("labels") or {}
         matches = status.get("phase") == "Active" and selects_node(placement, labels)
-        if matches and status.get("operator") != owner and labels.get(LEAVE_LABEL) != GIVEN and shown < NAMED_MAX:
-            shown += 1
+        if matches and status.get("operator") != owner and labels.get(LEAVE_LABEL) != GIVEN and named_count < NAMED_MAX:
+            named_count += 1
             yield f"{node['metadata']['name']} is operated by {status.get('organisationName') or status.get('operator')}"
     yield "a node with a share (`veil lend 50%`) needs no permission, and hides its load"
     yield f"an operator permits it with VEIL_NODE_LABELS={LEAVE_LABEL}.{owner}={GIVEN}, or for all with {LEAVE_LABEL}={GIVEN}"
@@ -456,11 +479,11 @@ def label_notes(selector: dict[str, str], nodes: list[Obj], affinity: Sequence[O
     if not active:
         yield "no node is Active"
     for key, value in sorted(selector.items()):
-        if active and not any(known.get(key) == value for known in labels.values()):
+        if active and not any(node_labels.get(key) == value for node_labels in labels.values()):
             offers = f"offers the runtime class {key.removeprefix(RUNTIME_LABEL)}: operators list their classes in VEIL_RUNTIMES"
             yield f"no Active node {offers if key.startswith(RUNTIME_LABEL) else f'has the label {key}={value}'}"
     placement = {"nodeSelector": selector, "nodeAffinity": affinity}
-    matching = sorted(name for name, known in labels.items() if selects_node(placement, known))
+    matching = sorted(name for name, node_labels in labels.items() if selects_node(placement, node_labels))
     if matching:
         yield f"Active and matching now: {', '.join(matching[:NAMED_MAX])}{' …' * (len(matching) > NAMED_MAX)}"
 
@@ -469,13 +492,13 @@ def taint_notes(tolerations: dict[str, str], nodes: list[Obj]) -> Iterator[str]:
     """Yields which Active nodes have a taint that is not tolerated."""
     for node in nodes:
         taints = (node.get("spec") or {}).get("taints") or {}
-        kept_off = sorted(taints.items() - tolerations.items())
-        if kept_off and (node.get("status") or {}).get("phase") == "Active":
-            yield f"{node['metadata']['name']} has taints that are not tolerated: {', '.join('='.join(one) for one in kept_off)}"
+        barring = sorted(taints.items() - tolerations.items())
+        if barring and (node.get("status") or {}).get("phase") == "Active":
+            yield f"{node['metadata']['name']} has taints that are not tolerated: {', '.join('='.join(pair) for pair in barring)}"
 
 
 def vouch_notes(nodes: list[Obj]) -> Iterator[str]:
-    """Yields for which Active nodes' labels no administrator vouches."""
+    """Yields a note for each Active node whose labels no administrator vouches for."""
     for node in nodes:
         status = node.get("status") or {}
         if status.get("phase") == "Active" and status.get("labelsVouchedBy", "") in ("", status.get("operator")):
@@ -506,10 +529,10 @@ def node_notes(nodes: list[Obj]) -> Iterator[str]:
 def _text(diagnosis: Diagnosis, where: str) -> Iterator[str]:
     words = explanation(diagnosis.reason)
     if diagnosis.subjects:
-        shown = ", ".join(diagnosis.subjects[:NAMED_MAX])
+        names = ", ".join(diagnosis.subjects[:NAMED_MAX])
         more = f" and {len(diagnosis.subjects) - NAMED_MAX} more" if len(diagnosis.subjects) > NAMED_MAX else ""
         place = "" if diagnosis.kind == "Node" else f" (namespace {where})"
-        yield click.style(f"{diagnosis.kind} {shown}{more}", bold=True) + f"{place}, condition {diagnosis.condition}:"
+        yield click.style(f"{diagnosis.kind} {names}{more}", bold=True) + f"{place}, condition {diagnosis.condition}:"
     code = f" ({diagnosis.reason})" if diagnosis.reason else ""
     yield f"  why     {words.cause}{code}"
     yield f"          {words.meaning}"

@@ -26,29 +26,29 @@ def findings(client: BlockingClient) -> Iterator[CheckResult]:
             objects.setdefault(obj["metadata"]["namespace"], []).append(obj)
     for namespace in _listed(client, NAMESPACES):
         name = namespace["metadata"]["name"]
-        results = list(_of_namespace(namespace, objects.get(name, [])))
+        results = list(_check_namespace(namespace, objects.get(name, [])))
         if results and _may_write(client, name):
             yield from results
 
 
-def _of_namespace(namespace: Obj, objects: list[Obj]) -> Iterator[CheckResult]:
+def _check_namespace(namespace: Obj, objects: list[Obj]) -> Iterator[CheckResult]:
     name, level = namespace["metadata"]["name"], level_of(namespace) or BASELINE
-    beyond = [f"{_named(obj)} ({', '.join(faults)})" for obj in objects if (faults := violations(obj, level))]
-    if beyond:
+    violators = [f"{_kind_and_name(obj)} ({', '.join(faults)})" for obj in objects if (faults := violations(obj, level))]
+    if violators:
         yield CheckResult(
             "PodSecurity",
             Level.WARN,
-            f"in namespace {name} these go beyond the level {level}, and keep running: {', '.join(beyond)}",
+            f"in namespace {name} these go beyond the level {level}, and keep running: {', '.join(violators)}",
             f"delete those that you do not know; if the namespace's editors may use the machines, run {opening_command(name)}",
         )
-    sources = [_named(obj) for obj in objects if obj["kind"] == GITSOURCES.kind and not is_marked(obj)]
+    sources = [_kind_and_name(obj) for obj in objects if obj["kind"] == GITSOURCES.kind and not is_marked(obj)]
     if sources and not level_of(namespace):
         yield CheckResult(
             "PodSecurity",
             Level.OK,
             f"in namespace {name} these sync as {PRIVILEGED}, unless you label them {AS_EDITOR}=true: {', '.join(sources)}",
         )
-    if claims := [_named(obj) for obj in objects if obj["kind"] == CLAIMS.kind and zero_sizes(obj)]:
+    if claims := [_kind_and_name(obj) for obj in objects if obj["kind"] == CLAIMS.kind and zero_sizes(obj)]:
         yield CheckResult(
             "ClaimSizes",
             Level.WARN,
@@ -57,7 +57,7 @@ def _of_namespace(namespace: Obj, objects: list[Obj]) -> Iterator[CheckResult]:
         )
 
 
-def _named(obj: Obj) -> str:
+def _kind_and_name(obj: Obj) -> str:
     return f"{obj['kind'].lower()}/{obj['metadata']['name']}"
 
 

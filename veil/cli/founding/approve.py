@@ -47,9 +47,9 @@ async def _approve(directory: Path, name: str, words: str | None) -> Obj:
     from veil.founding.approval import GAINS, approve_heard, invitation_fields, requests_of
 
     async with own_cluster(directory) as cluster:
-        asking = await requests_of(cluster.council, name)
-        for one in map(invitation_fields, asking):
-            click.echo(f"the {one['kind']} {name} asks from {one['address']}. It gets {GAINS[one['kind']]}", err=True)
-        heard = answer(words, "--words", "The six words that the joiner reads out")
+        join_requests = await requests_of(cluster.council, name)
+        for fields in map(invitation_fields, join_requests):
+            click.echo(f"the {fields['kind']} {name} asks from {fields['address']}. It gets {GAINS[fields['kind']]}", err=True)
+        heard_words = answer(words, "--words", "The six words that the joiner reads out")
         with progress(f"approving {name}"):
-            return await approve_heard(cluster, asking, heard)
+            return await approve_heard(cluster, join_requests, heard_words)

@@ -32,22 +32,22 @@ def backup(file: str, directory: Path) -> None:
     """
     from veil.node_backup.saving import make_backup
 
-    saved, warnings = make_backup(directory, time.time())
+    node_backup, warnings = make_backup(directory, time.time())
     if file != "-":
-        _check_target(path := Path(file).expanduser().resolve(), directory, saved)
-        _write(path, saved.to_bytes())
+        _check_target(path := Path(file).expanduser().resolve(), directory, node_backup)
+        _write(path, node_backup.to_bytes())
         click.echo(f"{directory} is saved in {file}")
     elif sys.stdout.isatty():
         raise ConfigInvalid("a backup is not for a terminal", hint="name a file, or use a pipe")
     else:
-        click.echo(saved.to_bytes(), nl=False)
+        click.echo(node_backup.to_bytes(), nl=False)
     for warning in warnings:
         print_warning(warning)
     click.echo("it has the node's keys: keep it secret, on another machine", err=True)
     click.echo("it has no data of claims, neither yours nor guests' (docs/how-to/look-after-a-node.md#back-it-up)", err=True)
 
 
-def _check_target(path: Path, directory: Path, saved: "NodeBackup") -> None:
+def _check_target(path: Path, directory: Path, node_backup: "NodeBackup") -> None:
     from veil.node_backup.archive import NodeBackup
 
     if path.is_relative_to(directory.resolve()):
@@ -58,13 +58,16 @@ def _check_target(path: Path, directory: Path, saved: "NodeBackup") -> None:
         return
     if path.is_file():
         with suppress(InvalidInput):
-            if not (old := path.read_bytes()) or NodeBackup.from_bytes(old).entries["peer.key"] == saved.entries["peer.key"]:
+            if (
+                not (old := path.read_bytes())
+                or NodeBackup.from_bytes(old).entries["peer.key"] == node_backup.entries["peer.key"]
+            ):
                 return
     raise Conflict(f"{path} exists, and is no backup of this node", hint="name another file")
 
 
 def _write(path: Path, content: bytes) -> None:
-    """The draft has a random name, because other users may write in that folder."""
+    """Replaces ``path`` through a draft. The draft has a random name, because other users may write in that folder."""
     draft = path.with_name(f".{path.name}.{os.urandom(8).hex()}")
     try:
         with replacing(path, draft=draft) as file:

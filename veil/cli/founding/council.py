@@ -15,7 +15,7 @@ from veil.founding.approval import OwnCluster, cluster_at, invitation_fields
 
 @asynccontextmanager
 async def own_cluster(directory: Path) -> AsyncIterator[OwnCluster]:
-    """Raises ConfigInvalid, ChainUnavailable."""
+    """Opens the cluster of a member that may invite and approve. Raises ConfigInvalid, ChainUnavailable."""
     answers = members_answers(directory)
     if answers.line is not None and answers.line.kind == "witness":
         raise ConfigInvalid("a witness neither invites nor approves", hint="ask a member organisation")
@@ -27,10 +27,12 @@ async def own_cluster(directory: Path) -> AsyncIterator[OwnCluster]:
 
 async def print_invitations(directory: Path, output: str) -> None:
     async with own_cluster(directory) as cluster:
-        found = [invitation_fields(one) for one in await cluster.council.invitations()]
+        invitations = [invitation_fields(invitation) for invitation in await cluster.council.invitations()]
     if output == "json":
-        click.echo(dump({"invitations": found}, "json"))
-    elif found:
-        click.echo("\n".join(columns([name.upper() for name in found[0]], [list(one.values()) for one in found])))
+        click.echo(dump({"invitations": invitations}, "json"))
+    elif invitations:
+        click.echo(
+            "\n".join(columns([name.upper() for name in invitations[0]], [list(fields.values()) for fields in invitations]))
+        )
     else:
         click.echo("no invitation is open", err=True)

@@ -69,7 +69,7 @@ def found(
         terms = ask_lending(lend, directory, answers.share_percent)
     elif answers.line is not None:
         raise ConfigInvalid(f"{directory} has joined {answers.charter.cluster}", hint="run `veil join`, or name a new --dir")
-    given = {
+    new_and_stored = {
         "CLUSTER": (cluster, answers.charter.cluster),
         "--organisation": (organisation, answers.name),
         "--founders": (founders, answers.charter.founders),
@@ -78,7 +78,7 @@ def found(
         "--share": (share, answers.share_percent),
         "--rpc": (rpc, answers.rpc),
     }
-    refuse_changes(directory, given)
+    refuse_changes(directory, new_and_stored)
     if terms is None:
         warn_of_kept_terms(lend, directory)
     run_interruptibly(_found(NewMachine(directory, answers, no_systemd=no_systemd, terms=terms)))
@@ -112,12 +112,12 @@ async def _deploy(machine: "NewMachine") -> None:
     if rpc := answers.rpc:
         await machine.await_ether(deployer.address, FOUNDING_GAS)
     else:
-        funded = (deployer.address, founder.account)
-        genesis = make_genesis(directory, answers.charter.cluster, registry_address(deployer.address), funded)
+        funded_accounts = (deployer.address, founder.account)
+        genesis = make_genesis(directory, answers.charter.cluster, registry_address(deployer.address), funded_accounts)
         rpc = prepare(directory, genesis, answers.address)
         await machine.start_chain()
     with machine.steps.step("the registry is deployed, and only the members' votes govern it"):
-        made = await found_registry(
+        deployment = await found_registry(
             rpc.replace(",", " ").split(), deployer, founder, finality=None if answers.rpc else "latest", channel=channel_creation
         )
-    machine.become_member(answers.name, rpc, made.registry, made.block)
+    machine.become_member(answers.name, rpc, deployment.registry, deployment.block)

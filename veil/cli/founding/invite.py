@@ -99,10 +99,10 @@ async def _invite(directory: Path, name: str, kind: str, expiry_s: int, *, is_sm
         with BlockingClient(unix_config(directory / "api.sock")) as client:  # the node has to run: it takes the request
             if client.find(CORE_NAMESPACES, name) and kind in (JoinKind.ORGANISATION, JoinKind.SMALL):
                 raise Conflict(f"a namespace is called {name} already", hint="invite the organisation under another name")
-        still_open = {one.ticket: one for one in await council.invitations()}
+        open_invitations = {invitation.ticket: invitation for invitation in await council.invitations()}
         for line in kept_lines(directory, time.time()):
-            if (line.name, line.kind, line.genesis) == (name, kind, genesis) and line.ticket.address in still_open:
-                if (request := still_open[line.ticket.address].request) is not None:
+            if (line.name, line.kind, line.genesis) == (name, kind, genesis) and line.ticket.address in open_invitations:
+                if (request := open_invitations[line.ticket.address].request) is not None:
                     hint = f"run `veil approve {name}`; if that is not their machine, `veil invite {name} --revoke`"
                     raise Conflict(f"the invitation of {name} has been used, from {request.host}", hint=hint)
                 if isinstance(line, SmallLine) != is_small:
@@ -159,8 +159,12 @@ async def _revoke(directory: Path, name: str) -> None:
     from veil.cli.founding.council import own_cluster
 
     async with own_cluster(directory) as (_, chain, council, *_):
-        own = await council.voter_of(chain.operator)
-        tickets = [one.ticket for one in await council.invitations() if (one.name, one.inviter) == (name, own)]
+        own_voter = await council.voter_of(chain.operator)
+        tickets = [
+            invitation.ticket
+            for invitation in await council.invitations()
+            if (invitation.name, invitation.inviter) == (name, own_voter)
+        ]
         if not tickets:
             raise NotFound(f"your organisation has no open invitation of {name}", hint="`veil invite --list` shows all")
         for ticket in tickets:

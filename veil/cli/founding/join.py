@@ -71,13 +71,13 @@ def join(
     if line is not None and line == structs.replace(answers.line, host=line.host):  # the inviter may have moved
         answers = structs.replace(answers, line=line)
     assert answers.line is not None
-    given = {
+    new_and_stored = {
         "INVITATION": (line, answers.line),
         "--address": (address and ask_address(address), answers.address),
         "--share": (share, answers.share_percent),
         "--rpc": (rpc, answers.rpc),
     }
-    refuse_changes(directory, given)
+    refuse_changes(directory, new_and_stored)
     if terms is None:
         warn_of_kept_terms(lend, directory)
     if not (yes or is_attended() or answers.organisation):
@@ -87,7 +87,10 @@ def join(
 
 
 def _ask_line() -> "InvitationLine":
-    """Reads on while the line is incomplete: mail programs break it, and the shell would run the other pieces."""
+    """Asks for the invitation, and for more of it while it is incomplete.
+
+    Mail programs break the line, and the shell would run the other pieces.
+    """
     from veil.founding.invitation import parse_line
 
     text = answer(None, "INVITATION", "The line from the inviter's mail")
@@ -109,15 +112,15 @@ async def _join(machine: "NewMachine", line: "InvitationLine", *, is_confirmed: 
         raise ConfigInvalid(f"--rpc leads to the chain {chain_id}", hint=f"name an endpoint of the chain {line.chain_id}")
     await machine.prepare()
     if not machine.answers.organisation:
-        admitted = await _await_approvals(machine, line)
+        admission = await _await_approvals(machine, line)
         if not (is_confirmed or click.confirm(CONFIRM, err=True)):
             raise Refused(
                 "nothing was started: a forged invitation leads into a false cluster", hint="call, then run `veil join`"
             )
-        organisation = admitted.inviter if line.kind == "node" else line.name
+        organisation = admission.inviter if line.kind == "node" else line.name
         if machine.answers.is_small:
-            _prepare_small_member(machine, line, admitted)
-        machine.become_member(organisation, rpc or _prepare_chain(machine, line, admitted), Address(line.registry), line.block)
+            _prepare_small_member(machine, line, admission)
+        machine.become_member(organisation, rpc or _prepare_chain(machine, line, admission), Address(line.registry), line.block)
     if machine.answers.runs_chain:
         await machine.start_chain()
     if line.kind != "witness":
@@ -137,10 +140,10 @@ async def _await_approvals(machine: "NewMachine", line: "InvitationLine") -> "Jo
     request = await sign_request(line.terms, ticket=line.ticket, identity=machine.identity, account=machine.account, host=host)
     progress: JoinProgress | None = None
 
-    async def lack() -> str:
+    async def missing_approvals() -> str:
         nonlocal progress
-        before, progress = progress, await ask_inviter(line, request)
-        if before is None:
+        previous, progress = progress, await ask_inviter(line, request)
+        if previous is None:
             note(f"{progress.inviter} invites the {line.kind} {line.name} into {line.charter.cluster}")
             note(f"members: {', '.join(progress.organisations)}")
             note("call them, and read out the six words for their `veil approve`")
@@ -150,24 +153,24 @@ async def _await_approvals(machine: "NewMachine", line: "InvitationLine") -> "Jo
             note(f"words: {' '.join(words)}", style="bold")
         return "" if progress.is_admitted else f"{progress.approvals} of {progress.needed} approvals"
 
-    await machine.until("the members have approved", lack, "call the inviter", at_once=True)
+    await machine.until("the members have approved", missing_approvals, "call the inviter", at_once=True)
     assert progress is not None
     return progress
 
 
-def _prepare_small_member(machine: "NewMachine", line: "InvitationLine", admitted: "JoinProgress") -> None:
+def _prepare_small_member(machine: "NewMachine", line: "InvitationLine", admission: "JoinProgress") -> None:
     """Stores the seats that the six words cover. The inviter only adds their addresses."""
     from veil.founding.invitation import seats_in
     from veil.founding.reception import SmallJoinProgress
     from veil.light_client.sources import write_sources
     from veil.wire.peers.light_client import ChainSource, ChainSources
 
-    addresses = {seat.peer: seat.addresses for seat in admitted.seats} if isinstance(admitted, SmallJoinProgress) else {}
+    addresses = {seat.peer: seat.addresses for seat in admission.seats} if isinstance(admission, SmallJoinProgress) else {}
     seats = tuple(ChainSource(peer=peer, addresses=addresses.get(peer, ())) for peer in seats_in(line))
     write_sources(machine.directory, ChainSources(chain_id=line.chain_id, seats=seats))
 
 
-def _prepare_chain(machine: "NewMachine", line: "InvitationLine", admitted: "JoinProgress") -> str:
+def _prepare_chain(machine: "NewMachine", line: "InvitationLine", admission: "JoinProgress") -> str:
     """Returns the URL of this machine's endpoint of the members' chain. A small member's node serves that itself."""
     from veil.members_chain.files import ChainAddress
     from veil.members_chain.founding import prepare
@@ -175,6 +178,6 @@ def _prepare_chain(machine: "NewMachine", line: "InvitationLine", admitted: "Joi
 
     if machine.answers.is_small:
         return ChainAddress(machine.answers.address).rpc_url
-    if (genesis := Genesis.from_bytes(admitted.genesis)).digest != line.genesis:
+    if (genesis := Genesis.from_bytes(admission.genesis)).digest != line.genesis:
         raise DigestMismatch("the inviter's chain is not the one in the invitation", hint="call the inviter")
-    return prepare(machine.directory, genesis, machine.answers.address, [(PeerId(admitted.peer), line.host)])
+    return prepare(machine.directory, genesis, machine.answers.address, [(PeerId(admission.peer), line.host)])

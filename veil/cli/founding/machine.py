@@ -57,24 +57,27 @@ from veil.wire.objects import namespace_id
 
 POLL_S = 1.0
 NOTE_S = 10.0
-"""A wait says what it is for when that has changed, at most this often."""
+"""The shortest time between two notes on what a step waits for. A note is printed only if that has changed."""
 
 PATIENCE_S = 1800.0
-"""How long a wait may stay the same."""
+"""How long a step may wait for the same thing before it fails."""
 
 DISK_MIN_GIB = 5
 MEMORY_MIN_GIB = 3
 NODE_GAS = 5_000_000
-"""On an outside chain, a node begins when it has ether for this much: a few votes and placements."""
+"""On an outside chain, a node starts once it has ether for this much gas: a few votes and placements."""
 
-_THERE_BEFORE = (".", "lost+found", "claims", "containerd", TERMS_FILE)
-"""A new node's directory may be a disk, and hold one for claims, a containerd, and the terms of an interrupted run."""
+_ALLOWED_PREFIXES = (".", "lost+found", "claims", "containerd", TERMS_FILE)
+"""A new node's directory may already have entries whose names begin like these.
+
+It may be a disk of its own, and hold a disk for claims, a containerd, and the terms of an interrupted run.
+"""
 
 _NOT_FROM_ENVIRONMENT = {"VEIL_DIR", "VEIL_CHAIN_RPC", "VEIL_CONTRACT_ADDRESS", "VEIL_CONTRACT_BLOCK"}
 
 
 class NewMachine:
-    """Sets up the machine whose operator gave ``answers``, and ``terms`` if it is new. Methods raise VeilError and OSError."""
+    """Sets up a machine from its operator's ``answers``. Only a new node gets ``terms``. Methods raise VeilError and OSError."""
 
     def __init__(self, directory: Path, answers: OperatorAnswers, *, no_systemd: bool, terms: Terms | None = None) -> None:
         self._terms = terms
@@ -111,25 +114,25 @@ class NewMachine:
     def check_restore(self, values: dict[str, str]) -> None:
         """Checks the machine for a backup with these settings. A witness has none."""
         values = self._settings("http://127.0.0.1", NOWHERE, 0) if self.kind is JoinKind.WITNESS else values
-        lacks = [*self._taken_ports(), *self._lacks_for(load_settings(self.directory, values))]
-        self._require("this machine can take the backup", lacks)
+        problems = [*self._taken_ports(), *self._lacks_for(load_settings(self.directory, values))]
+        self._require("this machine can take the backup", problems)
 
-    def _require(self, what: str, lacks: Iterable[str]) -> None:
-        with self.steps.step(what):
+    def _require(self, step_text: str, problems: Iterable[str]) -> None:
+        with self.steps.step(step_text):
             self._services.check(with_chain=self.answers.runs_chain)
-            if text := "\n".join(lacks):
+            if text := "\n".join(problems):
                 raise ConfigInvalid(text, hint="mend that, and run the command again")
 
     def _recall_environment(self) -> None:
         """Gives this run the settings of the earlier ones, until `node.env` has them."""
         names = {FOLDERS, *(() if (self.directory / ENV_FILE).exists() else settings_by_variable())}
-        given = {name: value for name, value in (dict(self.answers.variables) | os.environ).items() if name in names}
-        os.environ.update(given)
-        self.answers = structs.replace(self.answers, variables=tuple(sorted(given.items())))
+        variables = {name: value for name, value in (dict(self.answers.variables) | os.environ).items() if name in names}
+        os.environ.update(variables)
+        self.answers = structs.replace(self.answers, variables=tuple(sorted(variables.items())))
 
     def _lacks(self) -> Iterator[str]:
         if not (self.directory / FILE).exists():
-            if any(not path.name.startswith(_THERE_BEFORE) for path in self.directory.glob("*")):
+            if any(not path.name.startswith(_ALLOWED_PREFIXES) for path in self.directory.glob("*")):
                 yield f"{self.directory} is not empty: name a new --dir"
             yield from self._taken_ports()
         if not os.access(nearest := self._nearest_folder(), os.W_OK):
@@ -160,7 +163,7 @@ class NewMachine:
         if settings.runtime == "kubernetes":
             yield "a Kubernetes cluster joins by its chart (docs/how-to/join-with-a-kubernetes-cluster.md)"
         elif self.kind is not JoinKind.WITNESS:
-            yield from (f"{one.said}: {one.todo}" for one in runtime_findings(settings) if one.level is Level.FAIL)
+            yield from (f"{result.said}: {result.todo}" for result in runtime_findings(settings) if result.level is Level.FAIL)
         if self.kind is JoinKind.ORGANISATION:
             installed.check_processor()
             if psutil.virtual_memory().total < MEMORY_MIN_GIB << 30:
@@ -181,7 +184,7 @@ class NewMachine:
             yield from (files.PORT, files.RPC_PORT) if self.answers.runs_chain else (files.RPC_PORT,)
 
     def _settings(self, rpc: str, registry: Address, block: int) -> dict[str, str]:
-        """Settings in the environment are written down too: a service would not see them."""
+        """Returns the settings for `node.env`. They include those in the environment, which a service would not see."""
         return {
             **init.first_settings(self.answers.address),
             **({"VEIL_PRESET": "wan"} if self.answers.is_small else {}),
@@ -203,7 +206,7 @@ class NewMachine:
         write_answers(self.directory, self.answers)
 
     async def start_chain(self) -> None:
-        async def lack() -> str:
+        async def what_is_missing() -> str:
             status = await chain_status(self.directory)
             if not await self._has_invited_block() or status.catching_up or status.is_stopped:
                 return f"at block {status.height}, connected to {status.peers} members on port {files.PORT}"
@@ -215,7 +218,7 @@ class NewMachine:
         await self._services.start("chain")
         if (self.directory / "kubeconfig").exists():  # its containers must not wait for other members' validators
             await self._services.start("node")
-        await self.until("the members' chain runs here", lack, self._services.log_hint("chain"))
+        await self.until("the members' chain runs here", what_is_missing, self._services.log_hint("chain"))
 
     async def _has_invited_block(self) -> bool:
         """True if the chain here is the one that the six words stand for. A later recovery names a block of its own."""
@@ -227,14 +230,14 @@ class NewMachine:
     async def await_ether(self, account: Address, gas: int) -> None:
         """Waits until an account on an outside chain can pay for ``gas``, or has sent something."""
         rpc = self.answers.rpc
-        wanted = 2 * gas * await ask_chain(rpc, "eth_gasPrice")
+        needed_wei = 2 * gas * await ask_chain(rpc, "eth_gasPrice")
 
-        async def lack() -> str:
+        async def what_is_missing() -> str:
             has_begun = await ask_chain(rpc, "eth_getTransactionCount", account, "latest")
-            is_paid = has_begun or await ask_chain(rpc, "eth_getBalance", account, "latest") >= wanted
-            return "" if is_paid else f"send {ether(wanted)} ether or more to {account}"
+            is_paid = has_begun or await ask_chain(rpc, "eth_getBalance", account, "latest") >= needed_wei
+            return "" if is_paid else f"send {ether(needed_wei)} ether or more to {account}"
 
-        await self.until(f"{account} has ether", lack, "send it", at_once=True)
+        await self.until(f"{account} has ether", what_is_missing, "send it", at_once=True)
 
     async def start_node(self) -> None:
         """Starts the node, and gives its organisation a namespace and a kubeconfig."""
@@ -263,14 +266,17 @@ class NewMachine:
         await self.until(f"namespace {name}, and a kubeconfig for it", attempt, self._services.log_hint("node"))
 
     async def _complete_namespace(self) -> bool:
-        """True if the namespace is the organisation's. The registry is asked, because a restored node shows it only later."""
+        """Makes the namespace or its list of home nodes, if missing. Returns True if the namespace is the organisation's.
+
+        It asks the registry, because a restored node shows the namespace only later.
+        """
         name, peer = self.answers.organisation, self.identity.peer_id
         async with administration.registry(self.directory, None) as chain:
             owner, role = await chain.read("ownerOf", namespace_id(name))
             if owner == NOWHERE:
-                wanted = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": {LABEL: AUTOMATIC}}}
+                namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": {LABEL: AUTOMATIC}}}
                 with self._client() as client:
-                    client.apply(CORE_NAMESPACES, wanted, manager="veil-founding")
+                    client.apply(CORE_NAMESPACES, namespace, manager="veil-founding")
                 return True
             organisation = await chain.organisation_of(chain.operator)
             if role != organisation_role(organisation):
@@ -280,19 +286,22 @@ class NewMachine:
             return True
 
     async def await_conditions(self, what: str, *kinds: str) -> None:
-        async def lack() -> str:
+        async def what_is_missing() -> str:
             with self._client() as client:
                 node = own_node(client.list(NODES)["items"])
             return "; ".join(unmet(node, kinds)) if node else "it starts"
 
-        await self.until(what, lack, self._services.log_hint("node"))
+        await self.until(what, what_is_missing, self._services.log_hint("node"))
 
     def _client(self) -> BlockingClient:
         return BlockingClient(unix_config(self.directory / "api.sock"))
 
     async def until(self, what: str, lack: Callable[[], Awaitable[str]], hint: str, *, at_once: bool = False) -> None:
-        """Waits until ``lack`` names nothing. ``at_once``: a person has to act, so each change is printed without delay."""
-        noted, noted_s = "", time.monotonic()
+        """Waits until ``lack`` returns an empty text.
+
+        With ``at_once`` each change is printed without delay, because a person has to act.
+        """
+        last_note, last_note_s = "", time.monotonic()
         with self.steps.step(what):
             while True:
                 try:
@@ -300,10 +309,10 @@ class NewMachine:
                         return
                 except Unavailable as error:
                     missing = f"{error.message} ({hint})"
-                waited_s = time.monotonic() - noted_s
-                if missing != noted and (at_once or waited_s > NOTE_S):
+                waited_s = time.monotonic() - last_note_s
+                if missing != last_note and (at_once or waited_s > NOTE_S):
                     self.steps.note(f"  waiting: {missing}")
-                    noted, noted_s = missing, time.monotonic()
+                    last_note, last_note_s = missing, time.monotonic()
                 elif waited_s > PATIENCE_S:
                     raise DeadlineExceeded(f"still waiting: {missing}", hint=f"{hint}, and run the same command again")
                 await asyncio.sleep(POLL_S)
@@ -329,13 +338,13 @@ async def ask_chain(rpc: str, method: str, *arguments: str) -> int:
     """Returns a number from the endpoints in ``rpc``. Raises ChainUnavailable."""
     endpoints = Endpoints([url.strip() for url in rpc.split(",")], registry=NOWHERE)
     try:
-        return int(await reach(endpoints, lambda one: one.call(str, method, *arguments)), 16)
+        return int(await reach(endpoints, lambda endpoint: endpoint.call(str, method, *arguments)), 16)
     finally:
         await endpoints.close()
 
 
 def _address_faults(address: str) -> Iterator[str]:
-    """The machine's own name may resolve to its loopback, as Debian's does."""
+    """Yields what is wrong with --address. A name may resolve to the loopback, as a Debian machine's own name does."""
     if address in ("localhost", "::1") or (address.startswith("127.") and not is_dev_machine(address)):
         yield f"--address: no other machine reaches {address}. For a cluster on one machine, run `veil dev up --founded`"
     try:

@@ -70,7 +70,7 @@ def ask_lending(given: str | None, directory: Path, share_percent: int) -> "Term
 
 
 def refuse_changes(directory: Path, answers: Mapping[str, tuple[object, object]]) -> None:
-    """Raises ConfigInvalid if an option, given as its new and its stored value, differs from the first run."""
+    """Raises ConfigInvalid if an option differs from the first run. ``answers`` has each option's new and stored value."""
     for option, (given, stored) in answers.items():
         if given is not None and given != stored:
             if option in _SETTINGS and stored and (path := directory / "node.env").exists():

@@ -1,4 +1,4 @@
-"""Collects and prints what `veil status` shows. A part that does not answer becomes something to do, and hides no other part."""
+"""Collects and prints what `veil status` shows. A part that does not answer is listed under "next", and hides no other part."""
 
 import asyncio
 from collections.abc import Collection, Iterator
@@ -37,14 +37,14 @@ async def cluster_report(directory: Path) -> Obj:
     terms = ConsentFiles(directory).membership()
     report = empty_report(answers.charter.cluster if answers else "", terms.founders if terms else 0)
     parts = [("chain", add_chain)] * has_chain + [("registry", _add_members), ("node", _add_keys)] * has_node
-    is_whole = has_node
+    is_complete = has_node
     for name, add in parts:
         try:
             await add(directory, report)
         except Unavailable as error:
-            is_whole = False
+            is_complete = False
             report["next"].append(f"you: the {name} does not answer ({error.message}). {error.hint}")
-    if is_whole and not reads_through_seats(directory):  # a small member does not see which validators sign
+    if is_complete and not reads_through_seats(directory):  # a small member does not see which validators sign
         add_survival(report)
         report["next"] += advice_for(report)
     return report
@@ -64,26 +64,30 @@ async def _add_keys(directory: Path, report: Obj) -> None:
     add_keys(report, epochs, nodes)
     if standstill := standstill_condition([node]):
         report["next"].insert(0, f"all members: {standstill['message']}")
-    are_due = report["keys"] or len(report["organisations"]) >= report["founders"]
-    report["next"] += [f"this node: {said}" for said in unmet(node, (*NEEDED, *OF_KEYS) if are_due else NEEDED)]
+    keys_are_due = report["keys"] or len(report["organisations"]) >= report["founders"]
+    report["next"] += [f"this node: {message}" for message in unmet(node, (*NEEDED, *OF_KEYS) if keys_are_due else NEEDED)]
 
 
 def own_node(nodes: list[Obj]) -> Obj:
-    """Returns the Node of the node that listed them, which alone knows these conditions. It is empty while that starts."""
+    """Returns the Node object of the node that listed ``nodes``: only it has the NEEDED conditions. Empty while it starts."""
     return next((node for node in nodes if NEEDED[0] in _conditions(node)), {})
 
 
 def unmet(node: Obj, kinds: Collection[str]) -> list[str]:
     """Returns the messages of those conditions that do not hold. Missing keys are explained by the ceremony that makes them."""
-    found = _conditions(node)
-    lacking = [kind for kind in kinds if kind in found and found[kind]["status"] != "True"]
-    if "KeysReady" in lacking and found.get("KeysRenewed", {}).get("reason") not in (None, "RenewalOff", "RenewalNotDue"):
-        lacking = [*(kind for kind in lacking if kind not in OF_KEYS), "KeysRenewed"]
-    return [found[kind]["message"] or found[kind]["reason"] for kind in lacking]
+    conditions = _conditions(node)
+    unmet_kinds = [kind for kind in kinds if kind in conditions and conditions[kind]["status"] != "True"]
+    if "KeysReady" in unmet_kinds and conditions.get("KeysRenewed", {}).get("reason") not in (
+        None,
+        "RenewalOff",
+        "RenewalNotDue",
+    ):
+        unmet_kinds = [*(kind for kind in unmet_kinds if kind not in OF_KEYS), "KeysRenewed"]
+    return [conditions[kind]["message"] or conditions[kind]["reason"] for kind in unmet_kinds]
 
 
 def _conditions(node: Obj) -> dict[str, StatusCondition]:
-    return {one["type"]: one for one in conditions_of(node)}
+    return {condition["type"]: condition for condition in conditions_of(node)}
 
 
 def print_report(directory: Path, output: str) -> None:
@@ -91,7 +95,7 @@ def print_report(directory: Path, output: str) -> None:
     if output == "json":
         click.echo(dump(report, "json"))
         return
-    if rows := [(one["name"], ", ".join(one["nodes"])) for one in report["organisations"]]:
+    if rows := [(organisation["name"], ", ".join(organisation["nodes"])) for organisation in report["organisations"]]:
         click.echo("\n".join(columns(("ORGANISATION", "NODES"), rows)) + "\n")
     print_fields({name: value for name, value in _fields(report) if value})
 
@@ -101,7 +105,7 @@ def _fields(report: Obj) -> Iterator[tuple[str, object]]:
     yield "witnesses", ", ".join(report["witnesses"])
     yield "small members", ", ".join(report["smallMembers"])
     if chain := report["chain"]:
-        signing = f"{sum(one['signs'] for one in chain['validators'])} of {len(chain['validators'])} validators sign"
+        signing = f"{sum(validator['signs'] for validator in chain['validators'])} of {len(chain['validators'])} validators sign"
         yield "chain", f"{'STOPPED at ' * chain['stopped']}block {chain['block']}; {signing}, and it needs {chain['needed']}"
     if keys := report["keys"]:
         yield "keys", f"epoch {keys['epoch']}; {keys['threshold']} of {keys['members']} members decrypt together"

@@ -72,12 +72,12 @@ def reset(directory: Path, keys: bool, claims: bool, yes: bool, output: str) -> 
     if not yes:
         _ask(directory)
     reset_node(footprint, Steps().step, keys=keys, claims=claims)
-    kept = sorted(path.name for path in directory.glob("*"))
+    kept_files = sorted(path.name for path in directory.glob("*"))
     if output == "json":
-        click.echo(dump({"directory": str(directory), "warnings": warnings.texts, "kept": kept}, output))
+        click.echo(dump({"directory": str(directory), "warnings": warnings.texts, "kept": kept_files}, output))
     elif footprint.is_node:
-        stays = ", ".join(kept) if keys else "its keys" if claims else "its keys and claims"
-        click.echo("the node is off this machine" + (f"; {directory} keeps {stays}" if kept else ""))
+        kept_text = ", ".join(kept_files) if keys else "its keys" if claims else "its keys and claims"
+        click.echo("the node is off this machine" + (f"; {directory} keeps {kept_text}" if kept_files else ""))
 
 
 def _ask(directory: Path) -> None:

@@ -28,7 +28,7 @@ def restore(file: str, address: str | None, peers: tuple[str, ...], no_systemd: 
     from veil.cli.founding.restored_machine import RestoredMachine
     from veil.node_backup.archive import NodeBackup
 
-    with click.open_file(file, "rb") as opened:
-        backup = NodeBackup.from_bytes(opened.read())
+    with click.open_file(file, "rb") as stream:
+        backup = NodeBackup.from_bytes(stream.read())
     machine = RestoredMachine(directory, backup, None if address is None else ask_address(address))
     run_interruptibly(machine.restore(peers, no_systemd=no_systemd))

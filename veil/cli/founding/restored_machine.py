@@ -36,7 +36,7 @@ _PEER_HINT = "give --peer PEER@HOST. On another member, `veil get nodes -o yaml`
 
 
 class RestoredMachine:
-    """Restores ``backup`` at ``address``, or else at its own. Methods raise VeilError and OSError."""
+    """Restores ``backup`` at ``address``, or else at the address in the backup. Methods raise VeilError and OSError."""
 
     def __init__(self, directory: Path, backup: NodeBackup, address: str | None) -> None:
         self._directory = directory
@@ -44,17 +44,20 @@ class RestoredMachine:
         self._target = RestoredDirectory(directory, backup)
         self._entries = dict(backup.entries)
         self._text = env_file.decoded(self._entries.get(ENV_FILE) or b"")
-        self._saved = env_file.parse(self._text, Path(ENV_FILE), ()).values
-        self._old_address = _announced(self._saved)
+        self._saved_settings = env_file.parse(self._text, Path(ENV_FILE), ()).values
+        self._old_address = _announced_host(self._saved_settings)
         self._place = None if address is None else parse_place(address_settings(address)[SETTING])
-        self._settings = in_directory(self._saved, backup.head.directory, str(directory))
+        self._settings = in_directory(self._saved_settings, backup.head.directory, str(directory))
         if self._place is not None:
             self._settings = at_address(self._settings, self._old_address, self._place)
         self._settings |= {name: os.environ[name] for name in settings_by_variable().keys() & os.environ.keys() - {"VEIL_DIR"}}
-        self._address = _announced(self._settings)
+        self._address = _announced_host(self._settings)
 
     async def restore(self, peers: Sequence[str], *, no_systemd: bool) -> None:
-        """``peers`` are members as PEER@HOST, besides those that the backup knows."""
+        """Stores the backup's files, and starts the services of a founded cluster.
+
+        ``peers`` are members as PEER@HOST, besides those that the backup knows.
+        """
         members = dict(map(_parse_member, peers))
         if members and _CHAIN_PEERS not in self._entries:
             raise ConfigInvalid("this node has no members' chain", hint="leave out --peer")
@@ -83,7 +86,7 @@ class RestoredMachine:
         if ENV_FILE in self._entries:
             self._adapt_settings()
         identity = Identity(Secret(bytes.fromhex((self._entries["peer.key"] or b"").decode())))
-        if await still_runs(self._saved, identity.peer_id):
+        if await still_runs(self._saved_settings, identity.peer_id):
             hint = "switch that machine off for good: two machines with one key can sign a block twice"
             raise Conflict(f"this node still runs at {self._old_address}", hint=hint)
         if FILE in self._entries:
@@ -91,12 +94,12 @@ class RestoredMachine:
         self._target.store(self._entries)
 
     def _adapt_chain(self, members: dict[str, str]) -> None:
-        known = msgspec.json.decode(self._entries[_CHAIN_PEERS] or b"", type=dict[str, str]) | members
-        if not known:
+        peers = msgspec.json.decode(self._entries[_CHAIN_PEERS] or b"", type=dict[str, str]) | members
+        if not peers:
             raise ConfigInvalid("the backup knows no other member, from which to fetch the chain", hint=_PEER_HINT)
-        stored = msgspec.json.decode(self._entries[_CHAIN_ADDRESS] or b"", type=ChainAddress)
-        self._address = self._address or stored.host
-        for name, value in ((_CHAIN_PEERS, known), (_CHAIN_ADDRESS, structs.replace(stored, host=self._address))):
+        old_chain_address = msgspec.json.decode(self._entries[_CHAIN_ADDRESS] or b"", type=ChainAddress)
+        self._address = self._address or old_chain_address.host
+        for name, value in ((_CHAIN_PEERS, peers), (_CHAIN_ADDRESS, structs.replace(old_chain_address, host=self._address))):
             self._entries[name] = msgspec.json.format(msgspec.json.encode(value))
 
     def _adapt_settings(self) -> None:
@@ -104,12 +107,12 @@ class RestoredMachine:
             if not path.exists() and os.path.relpath(path, self._directory) not in self._entries:
                 hint = f"copy it there, or give another {setting} in the environment"
                 raise ConfigInvalid(f"{setting} names {path}, which neither this machine nor the backup has", hint=hint)
-        if changes := dict(self._settings.items() - self._saved.items()):
+        if changes := dict(self._settings.items() - self._saved_settings.items()):
             load_settings(self._directory, self._settings)
             self._entries[ENV_FILE] = env_file.with_values(self._text, changes).encode()
 
     def _adapt_answers(self) -> OperatorAnswers:
-        """Drops the old machine's environment, but for folders of the chain's programs that this one has too."""
+        """Drops the old machine's environment, except for folders of the chain's programs that this one has too."""
         answers = decode(self._entries[FILE] or b"", OperatorAnswers)
         folders = dict(answers.variables).get(FOLDERS, "").split(os.pathsep)
         if all(map(os.path.isdir, folders)):
@@ -142,12 +145,12 @@ class RestoredMachine:
             yield "no data of claims was restored, and replicas wait for theirs (docs/how-to/look-after-a-node.md#restore-it)"
 
 
-def _announced(settings: dict[str, str]) -> str:
+def _announced_host(settings: dict[str, str]) -> str:
     return next(iter(hosts_in(settings.get(SETTING, "").split(","))), "")
 
 
 def _parse_member(text: str) -> tuple[str, str]:
     peer, _, host = text.partition("@")
-    if not re.fullmatch(HOST_AND_PORT, where := with_port(host, PORT)):
+    if not re.fullmatch(HOST_AND_PORT, host_and_port := with_port(host, PORT)):
         raise ConfigInvalid(f"--peer: {text!r} names no host", hint=_PEER_HINT)
-    return comet_id(parse_peer_id(peer)), where
+    return comet_id(parse_peer_id(peer)), host_and_port

@@ -11,14 +11,14 @@ T = TypeVar("T")
 
 
 def run_interruptibly(work: Awaitable[T]) -> T:
-    """The first Ctrl-C ends it, also at a question. Under ``asyncio.run`` that would only cancel the next ``await``."""
+    """Runs ``work`` so that the first Ctrl-C ends it, even at a prompt. ``asyncio.run`` would only cancel the next ``await``."""
     with asyncio.Runner() as runner:
         return runner.get_loop().run_until_complete(work)
 
 
 @contextmanager
 def file_errors() -> Iterator[None]:
-    """Turns the failure of a file into an error with a hint. It also decorates a command."""
+    """Turns an OSError into an error with a hint. It also works as the decorator of a command."""
     try:
         yield
     except BrokenPipeError:

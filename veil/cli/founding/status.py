@@ -1,4 +1,4 @@
-"""Implements `veil status`: the cluster on one screen."""
+"""Implements `veil status`, which shows the cluster on one screen."""
 
 from pathlib import Path
 

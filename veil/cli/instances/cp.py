@@ -1,4 +1,4 @@
-"""Implements `veil cp`: files and directories to and from containers."""
+"""Implements `veil cp`, which copies files and directories to and from containers."""
 
 import asyncio
 import re
@@ -34,17 +34,17 @@ def cp(connection: NodeConnection, source: str, destination: str, container: str
     from veil.client.kinds import INSTANCES
     from veil.errors import ConfigInvalid
 
-    there, here = _REMOTE.fullmatch(source), _REMOTE.fullmatch(destination)
-    remote = there or here
-    if remote is None or (there and here):
+    remote_source, remote_destination = _REMOTE.fullmatch(source), _REMOTE.fullmatch(destination)
+    remote = remote_source or remote_destination
+    if remote is None or (remote_source and remote_destination):
         raise ConfigInvalid(
             "exactly one of the two paths must be in a container", hint="for example `veil cp notes.txt hello-1-0:/tmp/notes.txt`"
         )
-    place, target, path = remote.groups()
-    where = connection.namespace(place or namespace)
+    path_namespace, target, path = remote.groups()
+    where = connection.namespace(path_namespace or namespace)
     instance = running_instance(connection, target, where)
 
     def run(command: list[str], stdin: bool) -> "AbstractAsyncContextManager[Channels]":
         return open_channels(connection.config(), INSTANCES, instance, where, command, container=container, stdin=stdin)
 
-    asyncio.run(fetch(run, path, Path(destination)) if there else send(run, Path(source), path))
+    asyncio.run(fetch(run, path, Path(destination)) if remote_source else send(run, Path(source), path))

@@ -1,4 +1,4 @@
-"""Implements `veil exec`: a command in a container, with this terminal's input, output and size."""
+"""Implements `veil exec`, which runs a command in a container with this terminal's input, output and size."""
 
 import asyncio
 import contextlib
@@ -56,40 +56,42 @@ def exec(
         tty = False
     where = connection.namespace(namespace)
     instance = running_instance(connection, target, where)
-    return asyncio.run(_speak(connection, instance, where, command, container=container, stdin=stdin, tty=tty))
+    return asyncio.run(_run_command(connection, instance, where, command, container=container, stdin=stdin, tty=tty))
 
 
-async def _speak(
-    connection: NodeConnection, instance: str, where: str, words: tuple[str, ...], *, container: str, stdin: bool, tty: bool
+async def _run_command(
+    connection: NodeConnection, instance: str, namespace: str, command: tuple[str, ...], *, container: str, stdin: bool, tty: bool
 ) -> int:
     from veil.client.execs import open_channels
     from veil.client.kinds import INSTANCES
 
     config = connection.config()
-    async with open_channels(config, INSTANCES, instance, where, words, container=container, stdin=stdin, tty=tty) as channels:
+    async with open_channels(
+        config, INSTANCES, instance, namespace, command, container=container, stdin=stdin, tty=tty
+    ) as channels:
         with _raw_terminal() if tty else contextlib.nullcontext():
             sending = asyncio.create_task(_send(channels, stdin=stdin, tty=tty))
             try:
                 async for stream, data in channels.output():
-                    into = sys.stderr.buffer if stream == 2 else sys.stdout.buffer
-                    into.write(data)
-                    into.flush()
+                    destination = sys.stderr.buffer if stream == 2 else sys.stdout.buffer
+                    destination.write(data)
+                    destination.flush()
             finally:
                 await cancel_and_wait(sending)
         return channels.exit_code or 0
 
 
 async def _send(channels: "Channels", *, stdin: bool, tty: bool) -> None:
-    """Sends sizes as they change, and the standard input to its end."""
+    """Sends the terminal's size whenever it changes, and the standard input until it ends."""
     loop = asyncio.get_running_loop()
-    given: asyncio.Queue[bytes | None] = asyncio.Queue()
+    inputs: asyncio.Queue[bytes | None] = asyncio.Queue()
     if tty:
-        loop.add_signal_handler(signal.SIGWINCH, given.put_nowait, None)
-        given.put_nowait(None)
+        loop.add_signal_handler(signal.SIGWINCH, inputs.put_nowait, None)
+        inputs.put_nowait(None)
     if stdin:
-        threading.Thread(target=_read, args=(loop, given), daemon=True).start()
+        threading.Thread(target=_read, args=(loop, inputs), daemon=True).start()
     while stdin or tty:
-        data = await given.get()
+        data = await inputs.get()
         if data is None:
             await channels.resize(*os.get_terminal_size(sys.stdin.fileno()))
         elif data:
@@ -98,28 +100,28 @@ async def _send(channels: "Channels", *, stdin: bool, tty: bool) -> None:
             await channels.end_input()
 
 
-def _read(loop: asyncio.AbstractEventLoop, given: "asyncio.Queue[bytes | None]") -> None:
-    """Reads the standard input in a thread of its own: it may be a file, which no event loop waits for.
+def _read(loop: asyncio.AbstractEventLoop, inputs: "asyncio.Queue[bytes | None]") -> None:
+    """Reads the standard input into ``inputs``. An empty piece marks its end.
 
-    An empty piece ends it.
+    It runs in a thread of its own, because the input may be a file, which an event loop cannot wait for.
     """
     data = b" "
     while data:
         data = os.read(sys.stdin.fileno(), PIECE_BYTES)
         with contextlib.suppress(RuntimeError):  # the loop has ended
-            loop.call_soon_threadsafe(given.put_nowait, data)
+            loop.call_soon_threadsafe(inputs.put_nowait, data)
 
 
 @contextlib.contextmanager
 def _raw_terminal() -> Iterator[None]:
-    """Every key goes to the command, also those that would end this one."""
+    """Passes every key to the container's command, even keys that would end `veil`."""
     import termios
     import tty
 
     descriptor = sys.stdin.fileno()
-    before = termios.tcgetattr(descriptor)
+    saved_attributes = termios.tcgetattr(descriptor)
     try:
         tty.setraw(descriptor)
         yield
     finally:
-        termios.tcsetattr(descriptor, termios.TCSADRAIN, before)
+        termios.tcsetattr(descriptor, termios.TCSADRAIN, saved_attributes)

@@ -118,13 +118,13 @@ def _instances(client: "BlockingClient", target: str, where: str) -> list[str]:
         return [instance["metadata"]["name"]]
     if slash and resource == INSTANCES:  # a single Pod is a workload
         raise ObjectMissing(client, name, where, INSTANCES)
-    listed = client.list(INSTANCES, where, labels=f"veil.dev/workload={name}")["items"]
-    if listed:
-        return [item["metadata"]["name"] for item in listed]
+    instances = client.list(INSTANCES, where, labels=f"veil.dev/workload={name}")["items"]
+    if instances:
+        return [item["metadata"]["name"] for item in instances]
     workload = client.find(WORKLOADS, name, where)
     if workload is None:
         raise ObjectMissing(client, name, where, INSTANCES, WORKLOADS)
-    if any(one["reason"] == "Withheld" for one in conditions_of(workload)):
+    if any(condition["reason"] == "Withheld" for condition in conditions_of(workload)):
         raise Forbidden(
             f"only home nodes of {where}, and nodes whose operator has the right `view`, can read the logs of {name}",
             hint=f"the namespace's owner gives that right: `veil namespace rights grant {where} ACCOUNT view --dir NODE_DIR`",
@@ -133,12 +133,12 @@ def _instances(client: "BlockingClient", target: str, where: str) -> list[str]:
 
 
 def _selected(client: "BlockingClient", selector: str, where: str) -> list[str]:
-    """Raises NotFound."""
+    """Returns the names of the instances that match ``selector``. Raises NotFound."""
     from veil.client.kinds import INSTANCES
     from veil.errors import NotFound
 
-    if found := [item["metadata"]["name"] for item in client.list(INSTANCES, where, labels=selector)["items"]]:
-        return found
+    if names := [item["metadata"]["name"] for item in client.list(INSTANCES, where, labels=selector)["items"]]:
+        return names
     raise NotFound(f"no instance in namespace {where} has {selector}", hint="`veil get instances` lists them")
 
 
@@ -153,7 +153,7 @@ class _Printer:
         self.errors: list[VeilError] = []
 
     def guarded(self, name: str, label: str) -> None:
-        """Prints as :meth:`print` does, and keeps the error: a replica without a log does not keep the others from theirs."""
+        """Prints as :meth:`print` does, but collects the error, so that one missing log does not stop the others."""
         try:
             self.print(name, label)
         except VeilError as error:
@@ -162,17 +162,17 @@ class _Printer:
     def print(self, name: str, label: str) -> None:
         from veil.client.kinds import INSTANCES
 
-        start = click.style(f"[{label}] ", fg="cyan").encode() if label and sys.stdout.isatty() else f"[{label}] ".encode()
-        rest = b""
+        prefix = click.style(f"[{label}] ", fg="cyan").encode() if label and sys.stdout.isatty() else f"[{label}] ".encode()
+        partial_line = b""
         with self._connection.client() as client:
             for piece in client.logs(INSTANCES, name, self._where, **self._options):
                 if not label:
                     self._write(piece)
                     continue
-                *lines, rest = (rest + piece).split(b"\n")
-                self._write(b"".join(start + line + b"\n" for line in lines))
-        if rest:
-            self._write(start + rest + b"\n")
+                *lines, partial_line = (partial_line + piece).split(b"\n")
+                self._write(b"".join(prefix + line + b"\n" for line in lines))
+        if partial_line:
+            self._write(prefix + partial_line + b"\n")
 
     def _write(self, data: bytes) -> None:
         with self._lock:

@@ -31,7 +31,7 @@ def running_instance(connection: "NodeConnection", target: str, where: str) -> s
         items = client.list(INSTANCES, where, labels=f"{LABEL_WORKLOAD}={name}")["items"]
         if not items and client.find(WORKLOADS, name, where) is None:
             raise ObjectMissing(client, name, where, INSTANCES, WORKLOADS)
-    running = sorted((not (one.get("status") or {}).get("ready"), one["metadata"]["name"]) for one in items if _runs(one))
+    running = sorted((not (item.get("status") or {}).get("ready"), item["metadata"]["name"]) for item in items if _runs(item))
     if not running:
         raise NotFound(f"no instance of {name} runs", hint=f"`veil why workload/{name}` says why")
     return str(running[0][1])

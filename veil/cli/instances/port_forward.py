@@ -1,4 +1,4 @@
-"""Implements `veil port-forward`: ports of this machine that lead to those of an instance, wherever it runs."""
+"""Implements `veil port-forward`, which forwards ports of this machine to an instance, wherever it runs."""
 
 import asyncio
 import contextlib
@@ -39,32 +39,32 @@ def port_forward(connection: NodeConnection, target: str, ports: tuple[str, ...]
     On a member that is a Kubernetes cluster, a connection ends when the client has closed its side and the program has been
     quiet for 5 s.
     """
-    pairs = [_pair(one) for one in ports]
+    pairs = [_pair(port) for port in ports]
     where = connection.namespace(namespace)
     instance = running_instance(connection, target, where)
     asyncio.run(_serve(connection.config(), where, instance, pairs, address))
 
 
 def _pair(word: str) -> tuple[int, int]:
-    """Returns the port here (0 for any) and the one there. Raises ConfigInvalid."""
+    """Returns the local port (0 for any) and the instance's port. Raises ConfigInvalid."""
     from veil.errors import ConfigInvalid
 
-    here, colon, there = word.rpartition(":")
-    here = here or ("0" if colon else there)
-    if not (here.isdecimal() and there.isdecimal() and int(here) < 65536 and 0 < int(there) < 65536):
+    local, colon, remote = word.rpartition(":")
+    local = local or ("0" if colon else remote)
+    if not (local.isdecimal() and remote.isdecimal() and int(local) < 65536 and 0 < int(remote) < 65536):
         raise ConfigInvalid(f"{word!r} is not a port", hint="for example 80, 8080:80 or :80")
-    return int(here), int(there)
+    return int(local), int(remote)
 
 
-async def _serve(config: "KubeConfig", where: str, instance: str, pairs: list[tuple[int, int]], address: str) -> None:
+async def _serve(config: "KubeConfig", namespace: str, instance: str, pairs: list[tuple[int, int]], address: str) -> None:
     from veil.cli.output import print_error
     from veil.client.forwards import forward
     from veil.errors import ConfigInvalid, VeilError
 
-    async def listen(here: int, there: int) -> asyncio.Server:
-        async def accepted(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def listen(local_port: int, remote_port: int) -> asyncio.Server:
+        async def handle_connection(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             try:
-                await forward(config, where, instance, there, reader, writer)
+                await forward(config, namespace, instance, remote_port, reader, writer)
             except VeilError as error:
                 print_error(error)
             except ConnectionError:
@@ -75,13 +75,13 @@ async def _serve(config: "KubeConfig", where: str, instance: str, pairs: list[tu
                     await writer.wait_closed()
 
         try:
-            return await asyncio.start_server(accepted, address, here)
+            return await asyncio.start_server(handle_connection, address, local_port)
         except OSError as error:
-            why = f"{address}:{here} cannot be listened on: {error.strerror}"
-            raise ConfigInvalid(why, hint=f"use another port, for example :{there}") from error
+            message = f"{address}:{local_port} cannot be listened on: {error.strerror}"
+            raise ConfigInvalid(message, hint=f"use another port, for example :{remote_port}") from error
 
     async with contextlib.AsyncExitStack() as stack:
-        for here, there in pairs:
-            server = await stack.enter_async_context(await listen(here, there))
-            click.echo(f"{address}:{server.sockets[0].getsockname()[1]} leads to port {there} of {instance}")
+        for local_port, remote_port in pairs:
+            server = await stack.enter_async_context(await listen(local_port, remote_port))
+            click.echo(f"{address}:{server.sockets[0].getsockname()[1]} leads to port {remote_port} of {instance}")
         await asyncio.Event().wait()

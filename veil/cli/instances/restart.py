@@ -23,8 +23,8 @@ def restart(connection: NodeConnection, instances: tuple[str, ...], namespace: s
     where = connection.namespace(namespace)
     names = [_instance_named(word) for word in instances]
     with connection.client() as client:
-        for given in names:
-            name = instance["metadata"]["name"] if (instance := instance_called(client, given, where)) else given
+        for typed_name in names:
+            name = instance["metadata"]["name"] if (instance := instance_called(client, typed_name, where)) else typed_name
             client.send(subresource(INSTANCES, name, "restart", where))
             click.echo(f"{INSTANCES.singular}/{name} is restarting")
 

@@ -91,8 +91,8 @@ def history(connection: NodeConnection, words: tuple[str, ...], namespace: str) 
     with connection.client() as client:
         for name in _workloads(words):
             click.echo(f"{'REVISION':<10}IMAGES")
-            for revision, was in _revisions(client, name, connection.namespace(namespace)).items():
-                images = [container["image"] for container in was["spec"]["template"]["containers"]]
+            for revision, workload in _revisions(client, name, connection.namespace(namespace)).items():
+                images = [container["image"] for container in workload["spec"]["template"]["containers"]]
                 click.echo(f"{revision:<10}{', '.join(images)}")
 
 
@@ -109,10 +109,10 @@ def undo(connection: NodeConnection, words: tuple[str, ...], to_revision: int, n
     where = connection.namespace(namespace)
     with connection.client() as client:
         for name in _workloads(words):
-            known = _revisions(client, name, where)
-            wanted, workload = rolled_back(client.get(WORKLOADS, name, where), known, to_revision)
+            revisions = _revisions(client, name, where)
+            revision, workload = rolled_back(client.get(WORKLOADS, name, where), revisions, to_revision)
             client.update(WORKLOADS, as_known_to(client, workload))
-            click.echo(f"{WORKLOADS.singular}/{name} rolled back to revision {wanted}")
+            click.echo(f"{WORKLOADS.singular}/{name} rolled back to revision {revision}")
 
 
 def _set_paused(connection: NodeConnection, words: tuple[str, ...], namespace: str, paused: bool) -> None:
@@ -121,10 +121,10 @@ def _set_paused(connection: NodeConnection, words: tuple[str, ...], namespace: s
     where = connection.namespace(namespace)
     with connection.client() as client:
         for name in _workloads(words):
-            was = bool(client.get(WORKLOADS, name, where)["spec"].get("paused"))
-            if was != paused:
+            was_paused = bool(client.get(WORKLOADS, name, where)["spec"].get("paused"))
+            if was_paused != paused:
                 client.patch(WORKLOADS, name, {"spec": {"paused": paused or None}}, where)
-            click.echo(f"{WORKLOADS.singular}/{name} {'is ' * (was == paused)}{'paused' if paused else 'resumed'}")
+            click.echo(f"{WORKLOADS.singular}/{name} {'is ' * (was_paused == paused)}{'paused' if paused else 'resumed'}")
 
 
 def _revisions(client: "BlockingClient", name: str, namespace: str) -> "dict[int, Obj]":
@@ -138,33 +138,34 @@ def _revisions(client: "BlockingClient", name: str, namespace: str) -> "dict[int
 def _workloads(words: tuple[str, ...]) -> list[str]:
     from veil.errors import ConfigInvalid
 
-    found = names_of(words)
-    if any(resource.kind not in ("Workload", "Deployment", "StatefulSet", "DaemonSet") or not name for resource, name in found):
+    targets = names_of(words)
+    if any(resource.kind not in ("Workload", "Deployment", "StatefulSet", "DaemonSet") or not name for resource, name in targets):
         raise ConfigInvalid(
             f"{' '.join(words)} names no workload with rollouts", hint="for example `veil rollout status workload/hello`"
         )
-    return [name for _, name in found]
+    return [name for _, name in targets]
 
 
 def _follow(client: "BlockingClient", name: str, where: str, timeout_s: float) -> None:
-    """Prints each new sentence until it is complete. Raises Conflict when it cannot be, DeadlineExceeded."""
+    """Prints each new state until the rollout is complete. Raises Conflict if it has failed, and DeadlineExceeded."""
     from veil.client.kinds import WORKLOADS
     from veil.errors import DeadlineExceeded
 
     live = client.get(WORKLOADS, name, where)
-    said = ""
+    last_state = ""
     try:
-        said, over = _say(live, said)
-        if over or not timeout_s:
+        last_state, is_complete = _say(live, last_state)
+        if is_complete or not timeout_s:
             return
         since = live["metadata"]["resourceVersion"]
         for change in client.watch(WORKLOADS, where, since=since, fields=f"metadata.name={name}", timeout_s=timeout_s):
-            said, over = _say(change.object, said) if change.type != "DELETED" else _gone(name)
-            if over:
+            last_state, is_complete = _say(change.object, last_state) if change.type != "DELETED" else _gone(name)
+            if is_complete:
                 return
     except DeadlineExceeded as error:
         raise DeadlineExceeded(
-            f"{name} is not rolled out after {timeout_s:g} s: {said}", hint=f"`veil why workload/{name}` says what it waits for"
+            f"{name} is not rolled out after {timeout_s:g} s: {last_state}",
+            hint=f"`veil why workload/{name}` says what it waits for",
         ) from error
 
 
@@ -174,10 +175,10 @@ def _gone(name: str) -> tuple[str, bool]:
     raise NotFound(f"workload {name} was deleted meanwhile", hint="apply it again")
 
 
-def _say(workload: dict[str, Any], said: str) -> tuple[str, bool]:
+def _say(workload: dict[str, Any], last_state: str) -> tuple[str, bool]:
     """Prints the state if it is new, and returns it and whether the rollout is complete.
 
-    Raises Conflict for one that has failed.
+    Raises Conflict if the rollout has failed.
     """
     from veil.errors import Conflict
 
@@ -189,8 +190,8 @@ def _say(workload: dict[str, Any], said: str) -> tuple[str, bool]:
         raise Conflict(
             f"{name} cannot be rolled out: {progress.get('message', '')}", hint=f"`veil why workload/{name}` says what to do"
         )
-    done = progress.get("reason") == "Complete"
+    is_complete = progress.get("reason") == "Complete"
     text = f"{name}: {progress.get('message', '')}"
-    if text != said:
+    if text != last_state:
         click.echo(text)
-    return text, done
+    return text, is_complete

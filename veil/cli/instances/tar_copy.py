@@ -1,7 +1,7 @@
 """Copies files to and from a container, as `kubectl cp` does: by a tar that a command there packs or unpacks.
 
 A thread works on the tar and asks the event loop for each piece. What comes from a container is not trusted: only files and
-directories are taken, below the place that was named, and they are put there when all of them have arrived.
+directories below the named path are accepted, and they are moved into place once all have arrived.
 """
 
 import asyncio
@@ -20,30 +20,30 @@ from veil.client.execs import Channels
 from veil.errors import ConfigInvalid, ContainerFailed, InvalidInput, NotFound
 
 Run = Callable[[list[str], bool], AbstractAsyncContextManager[Channels]]
-"""Begins a command in the container, with or without input."""
+"""Starts a command in the container, with or without input."""
 
 PIECE_BYTES = 128 * tarfile.BLOCKSIZE
 COMPLAINT_MAX_BYTES = 4096
 _GREW = "file changed as we read it"
-"""GNU tar says this of logs, before it ends with 1."""
+"""GNU tar prints this for a file that grows, such as a log, and then exits with 1."""
 
 
 async def send(run: Run, source: Path, destination: str) -> None:
     """Copies ``source`` to ``destination``, or into it where that is a directory. Raises ConfigInvalid, ContainerFailed."""
-    own = _own_name(source)
+    source_name = _own_name(source)
     is_folder = destination.endswith("/") or await _is_directory(run, destination)
-    folder, name = (destination, own) if is_folder else posixpath.split(destination)
+    folder, name = (destination, source_name) if is_folder else posixpath.split(destination)
     async with run(["tar", "xmf", "-", "-C", folder or "."], True) as channels:
-        into = _Input(channels)
-        packing = asyncio.create_task(asyncio.to_thread(_pack, source, name or own, into))
+        tar_input = _Input(channels)
+        packing = asyncio.create_task(asyncio.to_thread(_pack, source, name or source_name, tar_input))
         try:
             complaint = b""
             async for _, data in channels.output():
                 complaint = (complaint + data)[:COMPLAINT_MAX_BYTES]
-            into.is_over = True
+            tar_input.is_over = True
             await _packed(packing)
         finally:
-            into.is_over = True
+            tar_input.is_over = True
             packing.cancel()
     _check(channels.exit_code, complaint)
 
@@ -59,14 +59,14 @@ async def fetch(run: Run, source: str, destination: Path) -> None:
     target = _target(destination, name)
     with tempfile.TemporaryDirectory(dir=target.parent, prefix=".veil-cp-") as scratch:
         async with run(["tar", "cf", "-", "-C", folder or ".", f"./{name}"], False) as channels:
-            out = _Output(channels.output())
-            skipped = await asyncio.to_thread(_unpack, out, Path(scratch))
-        complaint = bytes(out.complaint)
+            tar_output = _Output(channels.output())
+            skipped = await asyncio.to_thread(_unpack, tar_output, Path(scratch))
+        complaint = bytes(tar_output.complaint)
         if channels.exit_code != 1 or not complaint.strip() or any(_GREW not in line for line in _lines(complaint)):
             _check(channels.exit_code, complaint)
         _settle(Path(scratch, name), target)
-    for one in skipped:
-        print_warning(f"{one} was left out: it is a link or a special file")
+    for skipped_name in skipped:
+        print_warning(f"{skipped_name} was left out: it is a link or a special file")
 
 
 def _own_name(source: Path) -> str:
@@ -83,15 +83,18 @@ def _target(destination: Path, name: str) -> Path:
 
 
 async def _packed(packing: asyncio.Task[None]) -> None:
-    """Raises what kept files from being read. A command that ends before the tar does has all it needs, or says what it lacks."""
+    """Waits for the packing thread, and raises the error that kept it from reading a file.
+
+    It ignores a command that ends before the tar does: that command has all it needs, or reports what it lacks.
+    """
     with contextlib.suppress(BrokenPipeError):
         await packing
 
 
 def _check(exit_code: int | None, complaint: bytes) -> None:
     if exit_code:
-        said = "; ".join(_lines(complaint)) or f"tar ended with {exit_code}"
-        raise ContainerFailed(f"in the container: {said}", hint="see `veil exec INSTANCE -- ls -l`")
+        message = "; ".join(_lines(complaint)) or f"tar ended with {exit_code}"
+        raise ContainerFailed(f"in the container: {message}", hint="see `veil exec INSTANCE -- ls -l`")
 
 
 def _lines(complaint: bytes) -> list[str]:
@@ -99,7 +102,7 @@ def _lines(complaint: bytes) -> list[str]:
 
 
 async def _is_directory(run: Run, path: str) -> bool:
-    """An image without the command `test` is asked nothing: the path is taken for a file's then."""
+    """True if ``path`` is a directory in the container. In an image without the command `test`, every path counts as a file."""
     try:
         async with run(["test", "-d", path], False) as channels:
             async for _ in channels.output():
@@ -110,7 +113,7 @@ async def _is_directory(run: Run, path: str) -> bool:
 
 
 class _Input:
-    """Takes a tar, and sends it to the command's input."""
+    """Sends the tar that is written to it to the command's input."""
 
     def __init__(self, channels: Channels) -> None:
         self._channels = channels
@@ -128,7 +131,7 @@ class _Input:
 
 
 class _Output:
-    """Reads a tar from the command's output. ``complaint`` is what the command says beside it."""
+    """Reads a tar from the command's output. ``complaint`` collects the command's standard error."""
 
     def __init__(self, pieces: AsyncIterator[tuple[int, bytes]]) -> None:
         self._pieces = pieces
@@ -153,25 +156,25 @@ class _Output:
         return None
 
 
-def _pack(source: Path, name: str, into: _Input) -> None:
-    def unowned(member: tarfile.TarInfo) -> tarfile.TarInfo:
-        """Users of this machine mean nothing in the container."""
+def _pack(source: Path, name: str, tar_input: _Input) -> None:
+    def clear_owner(member: tarfile.TarInfo) -> tarfile.TarInfo:
+        """Removes the owner, because this machine's users mean nothing in the container."""
         member.uid = member.gid = 0
         member.uname = member.gname = ""
         return member
 
-    with tarfile.open(fileobj=into, mode="w|", bufsize=PIECE_BYTES, format=tarfile.GNU_FORMAT) as tar:  # type: ignore[call-overload]
-        tar.add(source.resolve(), name, filter=unowned)
-    into.end()
+    with tarfile.open(fileobj=tar_input, mode="w|", bufsize=PIECE_BYTES, format=tarfile.GNU_FORMAT) as tar:  # type: ignore[call-overload]
+        tar.add(source.resolve(), name, filter=clear_owner)
+    tar_input.end()
 
 
-def _unpack(out: _Output, into: Path) -> list[str]:
-    """Gives back the names of what was left out. Raises InvalidInput."""
+def _unpack(tar_output: _Output, folder: Path) -> list[str]:
+    """Unpacks files and directories, and returns the names of what it left out. Raises InvalidInput."""
     skipped = []
     try:
-        with tarfile.open(fileobj=out, mode="r|", bufsize=PIECE_BYTES) as tar:  # type: ignore[call-overload]
+        with tarfile.open(fileobj=tar_output, mode="r|", bufsize=PIECE_BYTES) as tar:  # type: ignore[call-overload]
             for member in tar:
-                path = into / _inside(member.name)
+                path = folder / _inside(member.name)
                 if member.issparse():
                     raise InvalidInput(
                         f"the container sent {member.name!r} as a sparse file, which could fill the disk",
@@ -185,14 +188,14 @@ def _unpack(out: _Output, into: Path) -> list[str]:
                         shutil.copyfileobj(content, file, PIECE_BYTES)
                     path.chmod(member.mode & 0o777 | 0o600)
                     os.utime(path, (member.mtime, member.mtime))
-                elif member.islnk() and (first := into / _inside(member.linkname)).is_file():
-                    shutil.copy2(first, path)
+                elif member.islnk() and (link_target := folder / _inside(member.linkname)).is_file():
+                    shutil.copy2(link_target, path)
                 else:
                     skipped.append(member.name)
     except tarfile.ReadError as error:
-        if any(into.iterdir()):
+        if any(folder.iterdir()):
             raise InvalidInput(f"what the container sent is not a complete tar archive: {error}", hint="try again") from error
-    while out.read(PIECE_BYTES):
+    while tar_output.read(PIECE_BYTES):
         pass
     return skipped
 
@@ -213,8 +216,8 @@ def _settle(arrived: Path, target: Path) -> None:
 def _put(arrived: Path, target: Path) -> None:
     """Replaces ``target`` with what arrived; directories that are there keep their other files. Raises ConfigInvalid."""
     if arrived.is_dir() and target.is_dir():
-        for one in arrived.iterdir():
-            _put(one, target / one.name)
+        for entry in arrived.iterdir():
+            _put(entry, target / entry.name)
         return
     try:
         os.replace(arrived, target)  # noqa: TID251 - what tar has unpacked

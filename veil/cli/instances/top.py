@@ -1,4 +1,4 @@
-"""Implements `veil top`: what an organisation's instances and its guests use, the largest first."""
+"""Implements `veil top`, which shows what an organisation's instances and its guests use, the largest first."""
 
 import sys
 import time
@@ -39,13 +39,13 @@ def top(
     where = "" if all_namespaces else connection.namespace(namespace)
     with connection.client() as client:
         while True:
-            found = sorted(_used(client, where, selector), key=lambda one: (-(one[_FIGURES[sort_by]] or 0), one["name"]))
-            missing = _without_figures(client, where, selector, found)
+            usages = sorted(_used(client, where, selector), key=lambda usage: (-(usage[_FIGURES[sort_by]] or 0), usage["name"]))
+            missing = _without_figures(client, where, selector, usages)
             if output == "json":
-                click.echo(dump(found, "json"))
+                click.echo(dump(usages, "json"))
                 _warn_of(missing)
                 return
-            text = "\n".join(_table(found, all_namespaces))
+            text = "\n".join(_table(usages, all_namespaces))
             if once or not sys.stdout.isatty():
                 click.echo(text)
                 _warn_of(missing)
@@ -61,7 +61,7 @@ _FIGURES = {"cpu": "cpuMilli", "memory": "memoryBytes", "disk": "diskBytes"}
 
 
 def _used(client: "BlockingClient", where: str, selector: str) -> list[dict[str, Any]]:
-    """Raises NotFound for a node that does not serve it."""
+    """Returns what each instance uses. Raises NotFound if the node serves no metrics."""
     from veil.client.kinds import PODS, Resource
     from veil.errors import NotFound
     from veil.kube_rules.quantity import parse_bytes, parse_cpu
@@ -69,63 +69,65 @@ def _used(client: "BlockingClient", where: str, selector: str) -> list[dict[str,
 
     metrics = Resource(kind="PodMetrics", plural=PODS.plural, group="metrics.k8s.io", version="v1beta1")
     try:
-        listed = client.list(metrics, where, labels=selector)["items"]
+        pod_metrics = client.list(metrics, where, labels=selector)["items"]
     except NotFound as error:
         raise NotFound("this node does not report what instances use", hint="it runs an older release: update it") from error
     return [
         {
-            "namespace": one["metadata"]["namespace"],
-            "name": one["metadata"]["name"],
-            "cpuMilli": sum(parse_cpu(container["usage"]["cpu"]) for container in one["containers"]),
-            "memoryBytes": sum(parse_bytes(container["usage"]["memory"]) for container in one["containers"]),
-            "diskBytes": parse_bytes(one["usage"]["storage"]) if "usage" in one else None,
-            **({"borrower": borrower} if (borrower := one["metadata"].get("labels", {}).get(LABEL_BORROWER)) else {}),
+            "namespace": pod["metadata"]["namespace"],
+            "name": pod["metadata"]["name"],
+            "cpuMilli": sum(parse_cpu(container["usage"]["cpu"]) for container in pod["containers"]),
+            "memoryBytes": sum(parse_bytes(container["usage"]["memory"]) for container in pod["containers"]),
+            "diskBytes": parse_bytes(pod["usage"]["storage"]) if "usage" in pod else None,
+            **({"borrower": borrower} if (borrower := pod["metadata"].get("labels", {}).get(LABEL_BORROWER)) else {}),
         }
-        for one in listed
+        for pod in pod_metrics
     ]
 
 
-def _without_figures(client: "BlockingClient", where: str, selector: str, found: list[dict[str, Any]]) -> list[str]:
-    """Returns the names of the instances that run and are not among those ``found``."""
+def _without_figures(client: "BlockingClient", where: str, selector: str, usages: list[dict[str, Any]]) -> list[str]:
+    """Returns the names of the running instances that ``usages`` lacks."""
     from veil.client.kinds import INSTANCES
     from veil.manifest.kubernetes.task_pools import is_pool
     from veil.rollout.pod_identity import metrics_name
 
-    measured = {(one["namespace"], one["name"]) for one in found}
-    listed = [one for one in client.list(INSTANCES, where, labels=selector)["items"] if not is_pool(one)]
+    measured = {(usage["namespace"], usage["name"]) for usage in usages}
+    instances = [instance for instance in client.list(INSTANCES, where, labels=selector)["items"] if not is_pool(instance)]
     running = [
-        one["metadata"] | {"name": metrics_name(one)} for one in listed if (one.get("status") or {}).get("phase") == "Running"
+        instance["metadata"] | {"name": metrics_name(instance)}
+        for instance in instances
+        if (instance.get("status") or {}).get("phase") == "Running"
     ]
-    return sorted(one["name"] for one in running if (one["namespace"], one["name"]) not in measured)
+    return sorted(metadata["name"] for metadata in running if (metadata["namespace"], metadata["name"]) not in measured)
 
 
 def _warn_of(missing: list[str]) -> None:
     if missing:
-        named = ", ".join(missing[:NAMED_MAX]) + (f" and {len(missing) - NAMED_MAX} more" if len(missing) > NAMED_MAX else "")
+        names = ", ".join(missing[:NAMED_MAX]) + (f" and {len(missing) - NAMED_MAX} more" if len(missing) > NAMED_MAX else "")
         print_warning(
-            f"no figures for {named}: an instance has none just after its start, or if its node does not answer "
+            f"no figures for {names}: an instance has none just after its start, or if its node does not answer "
             "or does not measure (a Kubernetes cluster without a metrics server)"
         )
 
 
-def _table(found: list[dict[str, Any]], namespaces: bool) -> list[str]:
-    if not found:
+def _table(usages: list[dict[str, Any]], namespaces: bool) -> list[str]:
+    if not usages:
         return ["nothing runs here, or its nodes do not answer"]
-    has_guests = any("borrower" in one for one in found)
+    has_guests = any("borrower" in usage for usage in usages)
     header = ["NAMESPACE"] * namespaces + ["NAME", "CPU", "MEMORY", "DISK"] + ["BORROWER"] * has_guests
     rows = [
-        [one["namespace"]] * namespaces
+        [usage["namespace"]] * namespaces
         + [
-            one["name"],
-            f"{one['cpuMilli']}m",
-            _mi(one["memoryBytes"]),
-            _mi(one["diskBytes"]) if one["diskBytes"] is not None else "?",
+            usage["name"],
+            f"{usage['cpuMilli']}m",
+            _mebibytes(usage["memoryBytes"]),
+            _mebibytes(usage["diskBytes"]) if usage["diskBytes"] is not None else "?",
         ]
-        + [one.get("borrower")] * has_guests
-        for one in found
+        + [usage.get("borrower")] * has_guests
+        for usage in usages
     ]
     return columns(header, rows)
 
 
-def _mi(size_bytes: int) -> str:
+def _mebibytes(size_bytes: int) -> str:
     return f"{size_bytes / (1 << 20):.0f}Mi"

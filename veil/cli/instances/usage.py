@@ -1,4 +1,4 @@
-"""Implements `veil usage`: the hours that an organisation has lent and borrowed."""
+"""Implements `veil usage`, which shows the hours that an organisation has lent and borrowed."""
 
 import csv
 import io
@@ -25,7 +25,7 @@ _SIDES = ("lent", "borrowed", "disputed")
 _NOT_TEXT = re.compile(
     r"[^a-z].*|true|false|(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*[-0-9]+", re.IGNORECASE | re.DOTALL
 )
-"""What a spreadsheet would read as a formula, a number, a truth value or a date."""
+"""Matches what a spreadsheet would read as a formula, a number, a truth value or a date."""
 
 
 @click.command(

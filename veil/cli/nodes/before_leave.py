@@ -1,4 +1,4 @@
-"""Empties a node before it leaves, so that nothing it runs goes on beside the copy that another node starts."""
+"""Empties a node before it leaves, so that no replica keeps running there beside the copy that another node starts."""
 
 import time
 from pathlib import Path
@@ -32,33 +32,35 @@ def refuse_with_remains(directory: Path) -> None:
         return
     journal = Journal(path, Identity.load(directory / "peer.key").disk_key)
     try:
-        held = [binding for binding in journal.bindings.all() if binding.bound]
+        bindings = [binding for binding in journal.bindings.all() if binding.bound]
     finally:
         journal.close()
-    if held:
+    if bindings:
         raise Conflict(
-            f"the node is not running, and {len(held)} replicas may still run on its machine",
+            f"the node is not running, and {len(bindings)} replicas may still run on its machine",
             hint=f"start it (`veil node run --dir {directory}`) and leave again; add --now if that machine is off for good",
         )
 
 
 def wait_until_empty(directory: Path, name: str, limit_s: float) -> None:
     """Asks the running node to move away what it has, and returns once nothing is left there. Raises DeadlineExceeded."""
-    began_s, said = time.monotonic(), dict[str, str]()
+    began_s, last_states = time.monotonic(), dict[str, str]()
     with BlockingClient(unix_config(directory / "api.sock")) as client:
         while True:
             waited_s = time.monotonic() - began_s
             try:
-                left = ask(client, name)["left"]
+                remaining = ask(client, name)["left"]
             except NotFound:
-                return  # it has read that it is gone, and serves itself no more
+                return  # the node has read that it is Gone, and stopped serving its Node object
             except Conflict:
                 if waited_s > CORDON_READ_S:
                     raise
             else:
-                if not left:
+                if not remaining:
                     return
-                said = say(left, said)
+                last_states = say(remaining, last_states)
                 if waited_s >= limit_s:
-                    raise waits_in_vain(name, left, limit_s, "run the command again to continue, or add --now to stop them here")
+                    raise waits_in_vain(
+                        name, remaining, limit_s, "run the command again to continue, or add --now to stop them here"
+                    )
             time.sleep(POLL_S)

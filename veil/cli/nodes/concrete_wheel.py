@@ -12,7 +12,7 @@ from veil.fhe.evaluation import installed
 from veil.processes import subprocesses
 
 WHEEL_PYTHON = "3.11"
-"""Every Python takes the library of this one's wheel."""
+"""The library comes from the wheel for this version of Python, whichever version runs Veil."""
 
 
 def unpack_concrete() -> None:
@@ -31,7 +31,7 @@ def unpack_concrete() -> None:
 
 
 def fetching(python: str, target: Path, *, has_pip: bool) -> list[str]:
-    """Returns the command that unpacks the wheel into ``target``. Raises ConfigInvalid where there can be none."""
+    """Returns the command that unpacks the wheel into ``target``. Raises ConfigInvalid without pip and uv."""
     options = ["--quiet", "--target", str(target), "--python-version", WHEEL_PYTHON, "--only-binary", ":all:"]
     options += ["--no-deps", "--require-hashes", "-r", str(installed.CONCRETE_PACKAGE)]
     if has_pip:

@@ -1,4 +1,4 @@
-"""Implements `veil node cordon`, `uncordon` and `drain`: keeping new replicas off a node, and moving away what it runs."""
+"""Implements `veil node cordon`, `uncordon` and `drain`, which keep new replicas off a node, and move away what it runs."""
 
 import asyncio
 import time
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from veil.errors import DeadlineExceeded
 
 POLL_S = 1.0
-"""How long the pause between two requests is; each keeps the drain going on the node for a while."""
+"""The pause between two drain requests. Each request keeps the drain going on the node for a while."""
 
 
 def keystore_option(function: F) -> F:
@@ -68,13 +68,13 @@ def drain(connection: NodeConnection, node: str, timeout: str, force: bool, dire
     deadline_s = time.monotonic() + limit_s
     with client_of(connection, directory) as client:
         _cordon(client, node, cordoned=True)
-        said: dict[str, str] = {}
-        while left := (answer := ask(client, node, force=force))["left"]:
-            said = say(left, said)
+        last_states: dict[str, str] = {}
+        while remaining := (answer := ask(client, node, force=force))["left"]:
+            last_states = say(remaining, last_states)
             if time.monotonic() >= deadline_s:
                 guests = "guests still end by their deadlines" if answer.get("forced") else "--force ends guests by a deadline"
                 hint = f"{guests}; `veil node evict` ends one replica; drain again to continue, or `veil node uncordon`"
-                raise waits_in_vain(node, left, limit_s, hint)
+                raise waits_in_vain(node, remaining, limit_s, hint)
             time.sleep(POLL_S)
         while (validator := answer.get("validator")) and validator["state"] == "Withdrawing":  # the node bounds this
             time.sleep(POLL_S)
@@ -85,7 +85,7 @@ def drain(connection: NodeConnection, node: str, timeout: str, force: bool, dire
 
 
 def ask(client: "BlockingClient", node: str, *, force: bool = False) -> dict[str, Any]:
-    """Has the node go on with its drain, and returns its answer. An older node's lacks ``staying``."""
+    """Asks the node to continue its drain, and returns its answer. The answer of an older node lacks ``staying``."""
     from veil.client.kinds import NODES
     from veil.client.requests import subresource
     from veil.errors import Refused
@@ -97,18 +97,18 @@ def ask(client: "BlockingClient", node: str, *, force: bool = False) -> dict[str
 
 
 def say(left: list[dict[str, Any]], said: dict[str, str]) -> dict[str, str]:
-    """Prints what is waited for where it is something else than before, and returns the present state."""
-    described = _described(left)
-    for name in [name for name in said if name not in described]:
+    """Prints each replica that has left, or whose state differs from ``said``. Returns the present states, for the next call."""
+    states = _described(left)
+    for name in [name for name in said if name not in states]:
         click.echo(f"{name} has left", err=True)
-    for name, text in described.items():
+    for name, text in states.items():
         if said.get(name) != text:
             click.echo(f"waiting for {text}", err=True)
-    return described
+    return states
 
 
 def waits_in_vain(node: str, left: list[dict[str, Any]], limit_s: float, hint: str) -> "DeadlineExceeded":
-    """Returns the error for a drain whose time is over. ``hint``: what can be done beside looking at the reasons."""
+    """Returns the error for a drain that has timed out. ``hint`` says what the user can do besides looking up the reasons."""
     from veil.errors import DeadlineExceeded
 
     return DeadlineExceeded(
@@ -132,13 +132,13 @@ _REFUSALS = {
 }
 
 
-def _described(left: list[dict[str, Any]]) -> dict[str, str]:
+def _described(remaining: list[dict[str, Any]]) -> dict[str, str]:
     texts = {}
-    for one in left:
-        name, reason = f"{one['namespace']}/{one['name']}", f" ({one['reason']})" if one.get("reason") else ""
-        texts[name] = f"{name}: it {_REFUSALS.get(one.get('reason', ''), _STATES[one['state']])}{reason}"
-        if one.get("deadline") and one["state"] != "Stopping":
-            texts[name] = f"{name}: it is under notice{reason}, and ends by {one['deadline']}"
+    for replica in remaining:
+        name, reason = f"{replica['namespace']}/{replica['name']}", f" ({replica['reason']})" if replica.get("reason") else ""
+        texts[name] = f"{name}: it {_REFUSALS.get(replica.get('reason', ''), _STATES[replica['state']])}{reason}"
+        if replica.get("deadline") and replica["state"] != "Stopping":
+            texts[name] = f"{name}: it is under notice{reason}, and ends by {replica['deadline']}"
     return texts
 
 
@@ -182,6 +182,6 @@ async def _sign(directory: Path, keystore: "Path | str | None", node: str, *, co
     async with registry_read(directory, keystore) as (chain, projection):
         row = next((row for row in projection.nodes() if row.name == node), None)
         if row is None:
-            meant = did_you_mean(node, (one.name for one in projection.nodes()))
-            raise NotFound(f"there is no node {node}", hint=f"{meant}`veil get nodes` lists them")
+            suggestion = did_you_mean(node, (other.name for other in projection.nodes()))
+            raise NotFound(f"there is no node {node}", hint=f"{suggestion}`veil get nodes` lists them")
         await chain.set_node_status(row.peer, NodeStatus.CORDONED if cordoned else NodeStatus.ACTIVE)

@@ -1,4 +1,7 @@
-"""Implements `veil dataset`: what may run on the datasets of a node, and what has run. It works on the node's files alone."""
+"""Implements `veil dataset`, which approves what may run on a node's datasets, and shows what has run.
+
+It works on the node's files alone.
+"""
 
 import getpass
 import os
@@ -52,11 +55,11 @@ def list_(name: str | None, output: str | None, directory: Path) -> None:
     from veil.settings.loading import load_settings
 
     with _files(directory) as files:
-        found = site_listing(files, load_settings(directory), name)
+        listings = site_listing(files, load_settings(directory), name)
     if output:
-        click.echo(dump({"datasets": found}, output))
-    elif found:
-        click.echo("\n\n".join("\n".join(listing_lines(one)) for one in found))
+        click.echo(dump({"datasets": listings}, output))
+    elif listings:
+        click.echo("\n\n".join("\n".join(listing_lines(listing)) for listing in listings))
     else:
         click.echo(f"this node has no datasets: name them in {files.rules}", err=True)
 
@@ -109,18 +112,20 @@ def withdraw(name: str, what: str, note: str, output: str | None, directory: Pat
 
     what = what.rpartition("@")[2].lower()
     with _files(directory) as files:
-        gone = files.approvals.withdraw(name, what, by=_user(), at_s=time.time(), note=note)
-        if gone and not output:
-            click.echo(f"dataset/{name}: {len(gone)} approval{'s' * (len(gone) > 1)} withdrawn")
+        approvals = files.approvals.withdraw(name, what, by=_user(), at_s=time.time(), note=note)
+        if approvals and not output:
+            click.echo(f"dataset/{name}: {len(approvals)} approval{'s' * (len(approvals) > 1)} withdrawn")
         terms = files.read().get(name)
-    if terms is not None and {what, *(one.program.digest for one in gone)} & (terms.dataset.images | terms.dataset.owners):
+    if terms is not None and {what, *(approval.program.digest for approval in approvals)} & (
+        terms.dataset.images | terms.dataset.owners
+    ):
         raise ConfigInvalid(f"{files.rules} still approves it", hint="remove it there")
-    if not gone:
+    if not approvals:
         raise NotFound(f"dataset {name} has no approval of {what}", hint="`veil dataset list` shows the approvals")
-    if terms is not None and terms.dataset.signers and not gone[0].owner:
+    if terms is not None and terms.dataset.signers and not approvals[0].owner:
         print_warning("the image may still run if one of the dataset's signers has signed it")
     if output:
-        click.echo(dump({"dataset": name, "withdrawn": [approval_fields(one) for one in gone]}, output))
+        click.echo(dump({"dataset": name, "withdrawn": [approval_fields(approval) for approval in approvals]}, output))
 
 
 @dataset.command(short_help="show what has run on a dataset, and for whom")
@@ -139,11 +144,11 @@ def record(name: str | None, output: str, directory: Path) -> None:
     from veil.datasets.record_forms import as_csv, as_text, entry_fields
 
     with _files(directory) as files:
-        entries = [one for one in files.record.entries() if name is None or one.dataset in (name, "")]
-        if name is not None and not any(one.dataset for one in entries):
+        entries = [entry for entry in files.record.entries() if name is None or entry.dataset in (name, "")]
+        if name is not None and not any(entry.dataset for entry in entries):
             files.terms_of(name)
     if output == "json":
-        click.echo(dump({"events": [entry_fields(one) for one in entries]}, output))
+        click.echo(dump({"events": [entry_fields(entry) for entry in entries]}, output))
     else:
         click.echo((as_csv if output == "csv" else as_text)(entries), nl=False)
 
@@ -165,11 +170,11 @@ def _program(files: "DatasetFiles", name: str, image: str | None, request: str |
     from veil.datasets.programs import DatasetProgram
 
     if image is not None:
-        if (found := _DIGEST.fullmatch(image)) is None:
+        if (match := _DIGEST.fullmatch(image)) is None:
             raise ConfigInvalid(
                 f"{image} names no digest, and a tag can be moved", hint="`veil dataset list` shows the digests of what waits"
             )
-        return DatasetProgram(image=image, digests=(found[1],))
+        return DatasetProgram(image=image, digests=(match[1],))
     return files.requested(name, request or "")
 
 
@@ -178,7 +183,7 @@ def _account(files: "DatasetFiles", terms: "DatasetTerms", owner: str) -> str:
 
     if not _ACCOUNT.fullmatch(owner):
         raise ConfigInvalid(f"{owner} is not an account", hint="write 0x and 40 hexadecimal digits")
-    if not terms.serves([owner]) and sum(len(one.dataset.owners) for one in files.read().values()) >= APPROVED_OWNERS_MAX:
+    if not terms.serves([owner]) and sum(len(other.dataset.owners) for other in files.read().values()) >= APPROVED_OWNERS_MAX:
         raise LimitExceeded(f"the datasets have APPROVED_OWNERS_MAX={APPROVED_OWNERS_MAX} owners", hint="withdraw one first")
     return owner.lower()
 

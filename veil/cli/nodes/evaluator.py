@@ -1,4 +1,4 @@
-"""Implements `veil evaluator`: what members of a key committee, and machines that make keys, need besides Veil."""
+"""Implements `veil evaluator`, which installs what committee members, and machines that make keys, need besides Veil."""
 
 import os
 import sys
@@ -48,8 +48,8 @@ def install_evaluator() -> None:
         raise ConfigInvalid(
             f"the evaluator cannot be installed: {error}", hint="run this as the user who installed Veil"
         ) from error
-    proof = [sys.executable, "-c", "from veil.fhe.evaluation.engines import load_engines; load_engines()"]
-    if subprocesses.run(proof, env=os.environ, check=False).returncode:
+    load_command = [sys.executable, "-c", "from veil.fhe.evaluation.engines import load_engines; load_engines()"]
+    if subprocesses.run(load_command, env=os.environ, check=False).returncode:
         folder = installed.concrete_home().parent
         raise Unavailable(
             "the evaluator does not load: see the output above", hint=f"remove its folders in {folder}, and try again"

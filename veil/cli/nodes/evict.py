@@ -1,4 +1,4 @@
-"""Implements `veil node evict`: ending one Instance on its node."""
+"""Implements `veil node evict`, which ends one Instance on its node."""
 
 import time
 from pathlib import Path
@@ -30,17 +30,17 @@ def evict(connection: NodeConnection, instance: str, now: bool, timeout: str, na
     from veil.client.requests import subresource
     from veil.errors import DeadlineExceeded, NotFound
 
-    before, _, name = instance.rpartition("/")
-    where = before or namespace or _usual_namespace(connection, directory)
+    name_prefix, _, name = instance.rpartition("/")
+    where = name_prefix or namespace or _usual_namespace(connection, directory)
     limit_s = parse_duration(timeout)
     deadline_s = time.monotonic() + limit_s
     with client_of(connection, directory) as client:
-        asked = subresource(INSTANCES, name, "evict", where, now=now)
-        client.send(asked)
+        request = subresource(INSTANCES, name, "evict", where, now=now)
+        client.send(request)
         while time.monotonic() < deadline_s:
             time.sleep(POLL_S)
             try:
-                client.send(asked)
+                client.send(request)
             except NotFound:
                 click.echo(f"instance/{name} evicted")
                 return
@@ -51,7 +51,7 @@ def evict(connection: NodeConnection, instance: str, now: bool, timeout: str, na
 
 
 def _usual_namespace(connection: NodeConnection, directory: Path | None) -> str:
-    """The context's; where a node is asked by its directory there need be none."""
+    """Returns the namespace of the kubeconfig's context. With --dir there may be no kubeconfig: then it is the default one."""
     from veil.errors import ConfigInvalid
 
     try:

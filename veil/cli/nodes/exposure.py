@@ -1,4 +1,4 @@
-"""Implements `veil node exposure`: what other organisations can know of a node's free memory."""
+"""Implements `veil node exposure`, which shows what other organisations can know of a node's free memory."""
 
 from pathlib import Path
 
@@ -29,19 +29,19 @@ def exposure(connection: NodeConnection, output: str, directory: Path | None) ->
 
     with client_of(connection, directory) as client:
         nodes = client.list(NODES)["items"]
-    shown = next((node["status"]["exposure"] for node in nodes if "exposure" in node.get("status", {})), None)
-    if shown is None:
+    report = next((node["status"]["exposure"] for node in nodes if "exposure" in node.get("status", {})), None)
+    if report is None:
         raise NotFound("the node shows no exposure", hint="ask a registered node of version 0.8.0 or later, as its operator")
     if output == "json":
-        click.echo(dump(shown, "json"))
+        click.echo(dump(report, "json"))
         return
-    named = [node["status"] for node in nodes if "organisationName" in node.get("status", {})]
-    names = {status.get("organisation") or status["operator"]: status["organisationName"] for status in named}
+    named_statuses = [node["status"] for node in nodes if "organisationName" in node.get("status", {})]
+    names = {status.get("organisation") or status["operator"]: status["organisationName"] for status in named_statuses}
     rows = [
-        (names.get(one["organisation"], one["organisation"]), one["rounds"], f"{one['knownBits']} of {shown['allBits']} bits")
-        for one in shown["organisations"]
+        (names.get(row["organisation"], row["organisation"]), row["rounds"], f"{row['knownBits']} of {report['allBits']} bits")
+        for row in report["organisations"]
     ]
-    if shown.get("fixedShare"):
+    if report.get("fixedShare"):
         click.echo("this node lends a fixed share, so its answers reveal nothing of its owner's load")
         if not rows:
             return
@@ -49,5 +49,5 @@ def exposure(connection: NodeConnection, output: str, directory: Path | None) ->
     click.echo(
         "\n".join(columns(("ORGANISATION", "ROUNDS", "CAN KNOW"), rows)) if rows else "no rounds of other organisations yet"
     )
-    percent = shown["reservePercent"]
+    percent = report["reservePercent"]
     click.echo("secret reserve: " + (f"up to {percent} %" if percent else "none (docs/concepts/privacy.md)"))

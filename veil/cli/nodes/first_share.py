@@ -43,16 +43,16 @@ def ask_terms(given: str | None, directory: Path, values: Mapping[str, str]) -> 
     if given is not None or settings.runtime == "kubernetes":
         return read(FREE if given is None else given)
     try:
-        proposed = read(PROPOSED)
+        default_terms = read(PROPOSED)
     except (InvalidInput, Conflict) as error:
         print_warning(f"this machine cannot lend half: {error.message}")
-        proposed = read("nothing")
+        default_terms = read("nothing")
     while sys.stdin.isatty():
         try:
-            return read(click.prompt(QUESTION, default=share_text(proposed.share), err=True))
+            return read(click.prompt(QUESTION, default=share_text(default_terms.share), err=True))
         except (InvalidInput, Conflict) as error:
             print_error(error)
-    return proposed
+    return default_terms
 
 
 def store_terms(directory: Path, terms: "Terms") -> None:

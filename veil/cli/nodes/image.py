@@ -1,4 +1,4 @@
-"""Implements `veil image`: container images of a node, without any registry."""
+"""Implements `veil image`, which loads, lists and removes a node's container images without an image registry."""
 
 import asyncio
 import tempfile
@@ -27,7 +27,10 @@ _json_option = click.option("-o", "--output", type=click.Choice(["json"]), help=
 
 
 class LoadedImage(NamedTuple):
-    """An image as the commands print it. One of the node's runtime has no ``namespace``, and with Docker no ``digest``."""
+    """Describes an image as the commands print it.
+
+    An image in the node's runtime has no ``namespace``, and with Docker no ``digest``.
+    """
 
     name: str
     digest: str
@@ -89,8 +92,10 @@ def list_(namespace: str | None, output: str | None, directory: Path) -> None:
 
     settings = load_settings(directory)
     images = asyncio.run(_list_of_node(settings)) if namespace is None and settings.runtime in ("containerd", "docker") else []
-    for space in namespaces_in(directory) if namespace is None else [namespace]:
-        images += [_of_namespace(kept, space) for kept in NamespaceImages(directory, space).all()]
+    for image_namespace in namespaces_in(directory) if namespace is None else [namespace]:
+        images += [
+            _from_namespace(stored_image, image_namespace) for stored_image in NamespaceImages(directory, image_namespace).all()
+        ]
     if output:
         _print_json(images)
     elif images:
@@ -117,10 +122,10 @@ def remove(name: str, namespace: str | None, output: str | None, directory: Path
     if namespace is None:
         images = asyncio.run(_remove_from_node(settings, name))
     else:
-        images = [_of_namespace(kept, namespace) for kept in NamespaceImages(directory, namespace).remove(name)]
+        images = [_from_namespace(stored_image, namespace) for stored_image in NamespaceImages(directory, namespace).remove(name)]
     if not images:
-        whom = f"namespace {namespace}" if namespace else "the whole node"
-        raise NotFound(f"no image {name} is loaded for {whom}", hint="`veil image list` shows names, and namespaces for -n")
+        scope = f"namespace {namespace}" if namespace else "the whole node"
+        raise NotFound(f"no image {name} is loaded for {scope}", hint="`veil image list` shows names, and namespaces for -n")
     _report(images, "removed", output)
 
 
@@ -151,8 +156,10 @@ async def _load_for_namespace(
 
     images, name = NamespaceImages(directory, namespace), name or EXAMPLES_IMAGE
     async with LayoutSource(layout) as source:
-        kept = await images.load(name, source, lambda done, total: show(f"loading {name}: {done >> 20} of {total >> 20} MiB"))
-    return [_of_namespace(kept, namespace)]
+        stored_image = await images.load(
+            name, source, lambda done, total: show(f"loading {name}: {done >> 20} of {total >> 20} MiB")
+        )
+    return [_from_namespace(stored_image, namespace)]
 
 
 def _warn_of_missing(namespace: str, connection: NodeConnection, directory: Path) -> None:
@@ -188,12 +195,12 @@ async def _load_for_node(settings: "NodeSettings", layout: Path, name: str) -> l
         if name:
             await runtime.import_image(name, layout)
         names = [full_name(name)] if name else await load_busybox(runtime, layout)
-        return sorted([await _of_node(kept, runtime) for kept in await runtime.images() if kept.name in names])
+        return sorted([await _from_runtime(entry, runtime) for entry in await runtime.images() if entry.name in names])
 
 
 async def _list_of_node(settings: "NodeSettings") -> list[LoadedImage]:
     async with _runtime_of(settings) as runtime:
-        return sorted([await _of_node(kept, runtime) for kept in await runtime.images() if not kept.pulled])
+        return sorted([await _from_runtime(entry, runtime) for entry in await runtime.images() if not entry.pulled])
 
 
 async def _remove_from_node(settings: "NodeSettings", name: str) -> list[LoadedImage]:
@@ -201,19 +208,19 @@ async def _remove_from_node(settings: "NodeSettings", name: str) -> list[LoadedI
 
     reference, removed = parse_reference(name), []
     async with _runtime_of(settings) as runtime:
-        for kept in await runtime.images():
-            if not kept.pulled and reference.names(kept.name, kept.digests):
-                removed.append(await _of_node(kept, runtime))
-                await runtime.remove_image(kept.name)
+        for entry in await runtime.images():
+            if not entry.pulled and reference.names(entry.name, entry.digests):
+                removed.append(await _from_runtime(entry, runtime))
+                await runtime.remove_image(entry.name)
     return removed
 
 
-async def _of_node(kept: "Image", runtime: "Runtime") -> LoadedImage:
-    return LoadedImage(kept.name, next(iter(kept.digests), ""), "", await runtime.image_bytes(kept.name))
+async def _from_runtime(entry: "Image", runtime: "Runtime") -> LoadedImage:
+    return LoadedImage(entry.name, next(iter(entry.digests), ""), "", await runtime.image_bytes(entry.name))
 
 
-def _of_namespace(kept: "NamespaceImage", namespace: str) -> LoadedImage:
-    return LoadedImage(kept.name, kept.digest, namespace, sum(kept.blobs.values()))
+def _from_namespace(stored_image: "NamespaceImage", namespace: str) -> LoadedImage:
+    return LoadedImage(stored_image.name, stored_image.digest, namespace, sum(stored_image.blobs.values()))
 
 
 def _report(images: Sequence[LoadedImage], verb: str, output: str | None) -> None:

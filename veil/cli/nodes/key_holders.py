@@ -25,7 +25,7 @@ def refuse_holder(directory: Path, projection: Projection, peer: PeerId, *, forc
         if epoch is None:
             click.echo(f"warning: {directory} lacks key epoch {row.epoch}; `veil doctor` shows if a holder has left", err=True)
         elif peer in epoch.committee:
-            said = f"the node holds a share of key epoch {row.epoch}"
+            message = f"the node holds a share of key epoch {row.epoch}"
             if not force and len(members) > 1:
-                raise Conflict(said, hint=f"first {ADVICE['KeyHolders']}. Add --force if that cannot wait")
-            click.echo(f"warning: {said}; {ADVICE['KeyHolders']}", err=True)
+                raise Conflict(message, hint=f"first {ADVICE['KeyHolders']}. Add --force if that cannot wait")
+            click.echo(f"warning: {message}; {ADVICE['KeyHolders']}", err=True)

@@ -1,4 +1,4 @@
-"""Implements `veil lend`: what a node lends, to whom and when."""
+"""Implements `veil lend`, which shows and changes what a node lends, to whom and when."""
 
 from collections.abc import Iterator, Mapping
 from pathlib import Path
@@ -61,7 +61,7 @@ def lend(
     from veil.client.requests import lending
     from veil.errors import NotFound
 
-    given = {
+    changes = {
         "share": ",".join(share) if share else None,
         "to": ",".join(to) if to else None,
         "data": ",".join(data) if data else None,
@@ -72,7 +72,7 @@ def lend(
     }
     with client_of(connection, directory) as client:
         try:
-            report = client.send(lending({name: value for name, value in given.items() if value is not None}))
+            report = client.send(lending({name: value for name, value in changes.items() if value is not None}))
         except NotFound:
             raise NotFound("this node has no terms of lending", hint="update it to version 0.9.0 or later") from None
     click.echo(dump(report, "json") if output == "json" else "\n".join([*_terms(report), *_guests(report)]))
@@ -103,9 +103,9 @@ def _terms(report: Obj) -> Iterator[str]:
 def _guests(report: Obj) -> Iterator[str]:
     borrowers, notices = [], []
     for borrower in report["organisations"]:
-        may = "run, keep data" if borrower["mayKeepData"] else "run" if borrower["mayRun"] else "nothing"
+        permission = "run, keep data" if borrower["mayKeepData"] else "run" if borrower["mayRun"] else "nothing"
         quota = ",".join(map("=".join, (borrower["quota"] or {}).items())) or "unlimited"
-        borrowers.append((borrower["name"], may, borrower["instances"], _amounts(borrower["held"]), quota))
+        borrowers.append((borrower["name"], permission, borrower["instances"], _amounts(borrower["held"]), quota))
     for notice in report["notices"]:
         deadline = "is stopping" if notice["stopping"] else notice["deadline"]
         notices.append((f"{notice['namespace']}/{notice['name']}", notice["organisation"], deadline, notice["message"]))

@@ -1,6 +1,6 @@
-"""Implements `veil node mark-down`: operators say together that a node is dead, by hand.
+"""Implements `veil node mark-down`, with which operators declare together, by hand, that a node is dead.
 
-Nodes do it by themselves for what they see die.
+Nodes also do that by themselves when they see another node die.
 """
 
 import asyncio
@@ -67,9 +67,11 @@ def mark_down(
         return
     print_fields({name: value for name, value in fields.items() if name != "signatures"})
     if not fields["marked"]:
-        given = " ".join(f"--signature {signature}" for signature in fields["signatures"])
-        more = fields["needed"] - len(fields["operators"])
-        click.echo(f"{more} more must sign. The next one: veil node mark-down {fields['peer']} {given}", err=True)
+        signature_options = " ".join(f"--signature {signature}" for signature in fields["signatures"])
+        missing_count = fields["needed"] - len(fields["operators"])
+        click.echo(
+            f"{missing_count} more must sign. The next one: veil node mark-down {fields['peer']} {signature_options}", err=True
+        )
 
 
 def _operators(projection: "Projection", peer: "PeerId") -> "dict[Address, Address]":
@@ -96,7 +98,10 @@ async def _message(chain: "RegistryChain", peer: "PeerId", incarnation: int) -> 
 async def _mark(
     chain: "RegistryChain", peer: "PeerId", incarnation: int, signatures: Sequence[bytes], operators: "dict[Address, Address]"
 ) -> dict[str, Any]:
-    """Collects the signatures, with that of the command's own account unless it prints a call, and marks if they are enough."""
+    """Collects the signatures, and marks the node down if they are enough.
+
+    The command's own account signs too, unless the command only prints a call.
+    """
     from veil.chain.signed_messages import contract_of
     from veil.errors import Forbidden
     from veil.identity import peer_id_text

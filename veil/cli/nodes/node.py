@@ -1,4 +1,4 @@
-"""Implements `veil node`: running one node, and its membership: registering, approving, staking, leaving."""
+"""Implements `veil node`, which runs a node and manages its membership: registering, approving, staking and leaving."""
 
 import asyncio
 import logging
@@ -86,8 +86,8 @@ def run(directory: Path, log_level: str) -> None:
     file = env_lines(settings.directory / ENV_FILE)
     for sentence in (*file.ignored, *unknown_variables()):
         log.warning("%s", sentence)
-    given = file.values | os.environ
-    if given.get("VEIL_DOCKER_SOCKET") and not given.get("VEIL_RUNTIME") and settings.runtime != "docker":
+    variables = file.values | os.environ
+    if variables.get("VEIL_DOCKER_SOCKET") and not variables.get("VEIL_RUNTIME") and settings.runtime != "docker":
         log.warning("VEIL_DOCKER_SOCKET is not used: this node's containers are in containerd, until VEIL_RUNTIME=docker is set")
     with only_node(settings.directory):
         asyncio.run(_run(settings))
@@ -103,8 +103,8 @@ async def _run(settings: object) -> None:
     assert isinstance(settings, NodeSettings)
     stop = asyncio.Event()
     loop = asyncio.get_running_loop()
-    for number in (signal.SIGTERM, signal.SIGINT):
-        loop.add_signal_handler(number, stop.set)
+    for stop_signal in (signal.SIGTERM, signal.SIGINT):
+        loop.add_signal_handler(stop_signal, stop.set)
     await run_node(settings, stop, words)
 
 
@@ -158,15 +158,15 @@ async def _register(keystore: "Path | str | None", directory: Path) -> dict[str,
         if row is None or row.status == "Gone":
             await chain.register_node_with_proof(identity.peer_id, chain.operator, proof)
         elif row.operator != chain.operator:
-            mend = f"veil node reassign {peer_id_text(identity.peer_id)} {chain.operator}"
+            reassign_command = f"veil node reassign {peer_id_text(identity.peer_id)} {chain.operator}"
             raise Conflict(
                 f"the node is registered with the operator {row.operator}, this account is {chain.operator}",
-                hint=f"sign with that account. If it is a squatter's, an administrator runs `{mend}`",
+                hint=f"sign with that account. If it is a squatter's, an administrator runs `{reassign_command}`",
             )
         elif not row.proven or await chain.awaits_operator(identity.peer_id):
             await chain.prove_node(identity.peer_id, proof)
         name = load_settings(directory).name
-        if (row is None or row.name != name) and any(one.name == name for one in projection.nodes()):
+        if (row is None or row.name != name) and any(other.name == name for other in projection.nodes()):
             print_warning(f"another node is called {name}, so this one gets a suffix: set another VEIL_NODE_NAME in its node.env")
         return await registered(chain, identity.peer_id)
 
@@ -216,11 +216,11 @@ def remove(peer: "PeerId", force: bool, output: str, keystore: "Path | str | Non
     async def act() -> dict[str, Any]:
         async with registry_read(directory, keystore) as (chain, projection):
             refuse_holder(directory, projection, peer, force=force)
-            row, own = (
+            row, own_organisations = (
                 projection.members().get(peer),
-                [one.id for one in projection.organisations() if one.key == sender_of(chain)],
+                [organisation.id for organisation in projection.organisations() if organisation.key == sender_of(chain)],
             )
-            if projection.council() is not None and row is not None and row.organisation in own:
+            if projection.council() is not None and row is not None and row.organisation in own_organisations:
                 await chain.remove_own_node(row.organisation, peer)
             else:
                 await chain.remove_node(peer)
@@ -240,9 +240,9 @@ def stake(amount: int, peer: "PeerId | None", output: str, keystore: "Path | str
 
     async def act() -> dict[str, Any]:
         async with registry(directory, keystore) as chain:
-            whom = peer or own_peer(directory)
-            await chain.stake(whom, amount)
-            return await registered(chain, whom)
+            node_peer = peer or own_peer(directory)
+            await chain.stake(node_peer, amount)
+            return await registered(chain, node_peer)
 
     show(asyncio.run(act()), output, "")
 
@@ -263,12 +263,12 @@ def leave(timeout: str, now: bool, force: bool, output: str, keystore: "Path | s
     """
     limit_s = None if now else parse_duration(timeout)
     fields = asyncio.run(_leave(keystore, directory, limit_s, force=force))
-    fetched = "its payee collects the stake: `veil node withdraw`, signed by that account"
-    show(fields, output, fetched if fields["status"] == "Gone" and "payee" in fields else "")
+    payee_hint = "its payee collects the stake: `veil node withdraw`, signed by that account"
+    show(fields, output, payee_hint if fields["status"] == "Gone" and "payee" in fields else "")
 
 
 async def _leave(keystore: "Path | str | None", directory: Path, limit_s: float | None, *, force: bool) -> dict[str, Any]:
-    """Takes the next step of leaving. With ``limit_s`` None it does not wait for what the node runs."""
+    """Takes the next step of leaving. With ``limit_s`` None it does not wait for the node's replicas to move."""
     from veil.chain.ports import NodeStatus
     from veil.cli.nodes.key_holders import refuse_holder
     from veil.errors import Conflict, NotFound
@@ -287,17 +287,17 @@ async def _leave(keystore: "Path | str | None", directory: Path, limit_s: float 
         bond = await chain.stake_of(peer)
         if row.status == "Leaving" and bond.disputes:
             raise Conflict(f"{bond.disputes} disputes against the node are open", hint="wait until they are decided or lapse")
-        paid_to = await chain.payee_of(peer)  # forgotten with the node
+        payee = await chain.payee_of(peer)  # the registry forgets the payee once the node is Gone
         await chain.set_node_status(peer, NodeStatus.GONE)
-        paid = await chain.credit_of(chain.operator)
-        if paid:
+        credit_wei = await chain.credit_of(chain.operator)
+        if credit_wei:
             await chain.withdraw(chain.operator)
-        others = {"payee": paid_to} if paid_to not in (None, chain.operator) and bond.amount_wei else {}
-        return await registered(chain, peer) | {"paidOutEther": ether(paid)} | others
+        payee_field = {"payee": payee} if payee not in (None, chain.operator) and bond.amount_wei else {}
+        return await registered(chain, peer) | {"paidOutEther": ether(credit_wei)} | payee_field
 
 
 async def _empty(chain: "RegistryChain", row: "NodeRow", directory: Path, limit_s: float) -> None:
-    """Nothing runs on the node any more when this returns. Raises Conflict, DeadlineExceeded."""
+    """Drains the node, and returns once nothing runs on it. Raises Conflict, DeadlineExceeded."""
     from veil.chain.governance.unsigned import sender_of
     from veil.chain.ports import NodeStatus
     from veil.cli.nodes import before_leave
@@ -350,8 +350,8 @@ async def _vouch(peer: "PeerId", no_more: bool, keystore: "Path | str | None", d
             await by_vote(council, council.registry_call("setNodeLabels", peer, digest))  # else its operator would vouch alone
         else:
             await chain.set_node_labels(peer, digest)
-        said = [f"{name}={value}" for name, value in sorted(labels.items())]
-        return await registered(chain, peer) | {"labels": said, "vouched": not no_more}
+        label_texts = [f"{name}={value}" for name, value in sorted(labels.items())]
+        return await registered(chain, peer) | {"labels": label_texts, "vouched": not no_more}
 
 
 @node.command(short_help="take from a node's stake, as arbiter")

@@ -1,4 +1,4 @@
-"""Implements `veil node set-operator`, `reassign` and `set-payee`: which account speaks for a node, and which one is paid."""
+"""Implements `veil node set-operator`, `reassign` and `set-payee`, which set a node's operator and the account that is paid."""
 
 import asyncio
 import shlex
@@ -44,13 +44,13 @@ def set_payee(
 
     async def act() -> dict[str, Any]:
         async with registry(directory, keystore) as chain:
-            whom = peer or own_peer(directory)
-            found = await _decided(chain, whom, to_change=account is not None)
-            if account is None or account == found["payee"] != found["operator"]:
-                return found
+            node_peer = peer or own_peer(directory)
+            registration = await _checked_registration(chain, node_peer, to_change=account is not None)
+            if account is None or account == registration["payee"] != registration["operator"]:
+                return registration
             await check_used(chain.endpoints, account)
-            await chain.set_payee(whom, account)
-            return await registered(chain, whom)
+            await chain.set_payee(node_peer, account)
+            return await registered(chain, node_peer)
 
     show(asyncio.run(act()), output, "", with_stake=True)
 
@@ -79,9 +79,11 @@ def set_operator(
     fields = asyncio.run(_hand_over(account, keystore, directory))
     if accept_with is not None and "offeredTo" in fields:
         fields = asyncio.run(_hand_over(account, accept_with, directory))
-    restart = f"start the node again with the key of {account}: in {directory}/operator.key, or named by VEIL_OPERATOR_KEYSTORE"
-    offered = f"this is only an offer. {account} accepts it with its key: `{_accepting(account, directory)}`"
-    show(fields, output, {"Offered": offered, "Withdrawn": ""}.get(fields.get("state", ""), restart))
+    restart_hint = (
+        f"start the node again with the key of {account}: in {directory}/operator.key, or named by VEIL_OPERATOR_KEYSTORE"
+    )
+    offer_hint = f"this is only an offer. {account} accepts it with its key: `{_accepting(account, directory)}`"
+    show(fields, output, {"Offered": offer_hint, "Withdrawn": ""}.get(fields.get("state", ""), restart_hint))
 
 
 def _accepting(account: "Address", directory: Path) -> str:
@@ -89,7 +91,9 @@ def _accepting(account: "Address", directory: Path) -> str:
 
 
 async def _hand_over(account: "Address", keystore: "Path | str | None", directory: Path) -> dict[str, Any]:
-    """Offers the node, accepts it or withdraws an offer, which all are one call. Returns the node as it is afterwards."""
+    """Offers the node, accepts it or withdraws an offer, all by the same call of the registry. Returns the node as it is
+    afterwards.
+    """
     from veil.chain.governance.unsigned import sender_of
     from veil.errors import Conflict
     from veil.identity import Identity
@@ -98,25 +102,25 @@ async def _hand_over(account: "Address", keystore: "Path | str | None", director
     identity = Identity.load(directory / "peer.key")
     peer = identity.peer_id
     async with registry_read(directory, keystore) as (chain, projection):
-        offered = await chain.offered_operator(peer)
-        accepts = offered == account == sender_of(chain)
-        found = await _decided(chain, peer, to_change=not accepts)
-        if account == found["operator"] and offered is None:
-            return found
-        if found["status"] == "Pending":
+        offered_to = await chain.offered_operator(peer)
+        accepts = offered_to == account == sender_of(chain)
+        registration = await _checked_registration(chain, peer, to_change=not accepts)
+        if account == registration["operator"] and offered_to is None:
+            return registration
+        if registration["status"] == "Pending":
             raise Conflict(
                 "the node is Pending: nobody has approved it yet",
                 hint="take it out with `veil node leave`, and register it with the other account",
             )
-        if account != found["operator"]:
-            _keep_the_share(projection, peer, directory)
+        if account != registration["operator"]:
+            _check_share_journal(projection, peer, directory)
             await announce(chain, account, _accepting(account, directory))
         if not await chain.asks_consent():
             await check_used(chain.endpoints, account)
         await chain.set_operator(peer, account, prove_possession(identity, chain.cluster, account))
         if await chain.offered_operator(peer) == account:
-            return found | {"state": "Offered", "offeredTo": account}
-        return await registered(chain, peer) | ({"state": "Withdrawn"} if account == found["operator"] else {})
+            return registration | {"state": "Offered", "offeredTo": account}
+        return await registered(chain, peer) | ({"state": "Withdrawn"} if account == registration["operator"] else {})
 
 
 @click.command(short_help="replace a squatter, as administrator")
@@ -141,32 +145,36 @@ def reassign(peer: "PeerId", account: "Address", output: str, keystore: "Path | 
     show(asyncio.run(act()), output, f"{account} confirms it with `veil node register`; then run `veil node approve PEER`")
 
 
-async def _decided(chain: "RegistryChain", peer: "PeerId", *, to_change: bool) -> dict[str, Any]:
-    """Returns what the registry has of the node. Raises NotFound, and Forbidden if the account that signs is not to change it."""
+async def _checked_registration(chain: "RegistryChain", peer: "PeerId", *, to_change: bool) -> dict[str, Any]:
+    """Returns what the registry has of the node.
+
+    Raises NotFound. With ``to_change`` it raises Forbidden if the signing account may not change the node.
+    """
     from veil.chain.governance.unsigned import sender_of
     from veil.errors import Forbidden, NotFound
 
-    found = await registered(chain, peer)
-    if found["status"] == "Gone":
+    registration = await registered(chain, peer)
+    if registration["status"] == "Gone":
         raise NotFound("the node is not registered", hint="`veil node register` does it")
-    decides, signs = found["payee"], sender_of(chain)
-    if to_change and signs not in (None, decides):
-        role = "operator" if decides == found["operator"] else "payee"
-        raise Forbidden(f"{signs} does not decide that: the node's {role} {decides} does", hint="sign with that account")
-    return found
+    decider, sender = registration["payee"], sender_of(chain)
+    if to_change and sender not in (None, decider):
+        role = "operator" if decider == registration["operator"] else "payee"
+        raise Forbidden(f"{sender} does not decide that: the node's {role} {decider} does", hint="sign with that account")
+    return registration
 
 
-def _keep_the_share(projection: "Projection", peer: "PeerId", directory: Path) -> None:
-    """What the registry has of a node's journals ends with its operator, and the next journal that asks gets the key share.
+def _check_share_journal(projection: "Projection", peer: "PeerId", directory: Path) -> None:
+    """Raises Conflict unless the node's key share belongs to the journal in ``directory``.
 
-    Raises Conflict unless that can only be the one that has it: another would decrypt rounds a second time.
+    When the operator changes, the registry forgets the node's journals, and the next journal that asks gets the key share. Any
+    other journal would decrypt rounds a second time.
     """
     from veil.errors import Conflict
     from veil.store.journal import id_of
 
-    row, active = projection.node(peer), {epoch.epoch for epoch in projection.epochs() if epoch.active}
-    named = {journal for epoch, journal in row.info.journals if epoch in active} if row and row.info else set()
-    if named - {id_of(directory / "journal.db")}:
+    row, active_epochs = projection.node(peer), {epoch.epoch for epoch in projection.epochs() if epoch.active}
+    share_journals = {journal for epoch, journal in row.info.journals if epoch in active_epochs} if row and row.info else set()
+    if share_journals - {id_of(directory / "journal.db")}:
         raise Conflict(
             f"the node's share of the cluster's key belongs to another journal than {directory / 'journal.db'}",
             hint="run this in the node's own directory; if its journal is lost, rotate the keys first",

@@ -1,4 +1,4 @@
-"""Implements `veil annotate`: annotations of objects, without a manifest."""
+"""Implements `veil annotate`, which sets and removes annotations without a manifest."""
 
 import click
 

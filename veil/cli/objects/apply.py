@@ -1,4 +1,4 @@
-"""`veil apply`: checks every manifest here, then has the node apply each object (server-side apply)."""
+"""Implements `veil apply`, which checks every manifest here, then has the node apply each object (server-side apply)."""
 
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
@@ -23,7 +23,7 @@ CONFLICT_HINT = "leave these fields out of the manifest, or take them over with 
 MANAGER = "veil"
 
 TRIES = 2
-"""How often each of several objects is applied while other members, or the chain, are slow or away."""
+"""How often each of several objects is applied while other members, or the chain, are slow or unreachable."""
 
 
 # Many arguments: click passes one for each option.
@@ -80,46 +80,46 @@ def apply(
         raise click.UsageError("--show-public needs --dry-run=server. It does not work with --prune or -o name.")
     is_selected = matching(labels=selector)
     node = None if dry_run == "client" else connection
-    described = with_effect(given_objects(files, kustomize, node, namespace, recursive=recursive), node, namespace)
-    described = [one for one in described if is_selected(one.obj)]
-    given = to_apply(described, node, namespace)
+    manifests = with_effect(given_objects(files, kustomize, node, namespace, recursive=recursive), node, namespace)
+    manifests = [manifest for manifest in manifests if is_selected(manifest.obj)]
+    applicable = to_apply(manifests, node, namespace)
     if show_public:
-        print_public(connection, given, namespace, manager=MANAGER, force=force_conflicts, output=output)
+        print_public(connection, applicable, namespace, manager=MANAGER, force=force_conflicts, output=output)
         return
 
     def name_of(obj: "Obj", written_as: str) -> str:
-        """Programs read `-o name`, which keeps the stored kind."""
+        """Returns KIND/NAME. With `-o` that is the stored kind, because programs read `-o name`."""
         kind = "" if output else printed_kind(written_as)
         return f"{kind or of_object(obj).singular}/{obj['metadata']['name']}"
 
     if dry_run == "client":
-        _refuse_crowded(given)
-        for manifest in given:
+        _refuse_crowded(applicable)
+        for manifest in applicable:
             obj, name = manifest.obj, name_of(manifest.obj, manifest.written_as)
             if output in ("json", "yaml"):
                 click.echo(dump(obj, output))
             else:
                 click.echo(name if output else f"{name} valid (dry run)")
         return
-    note = " (dry run)" if dry_run == "server" else ""
-    found: dict[int, Obj | None] = {}
+    dry_run_note = " (dry run)" if dry_run == "server" else ""
+    objects_before: dict[int, Obj | None] = {}
 
-    def apply_one(client: "BlockingClient", one: "GivenObject") -> "tuple[Obj | None, Obj]":
+    def apply_one(client: "BlockingClient", manifest: "GivenObject") -> "tuple[Obj | None, Obj]":
         """Returns the object as it was before this command, and as it is now."""
-        obj, resource, metadata = one.obj, of_object(one.obj), metadata_of(one.obj)
-        if id(obj) not in found and not output:  # only the words "created" and "unchanged" need it
-            found[id(obj)] = client.find(resource, metadata["name"], metadata.get("namespace", ""))
-        before = found.get(id(obj))
+        obj, resource, metadata = manifest.obj, of_object(manifest.obj), metadata_of(manifest.obj)
+        if id(obj) not in objects_before and not output:  # only the words "created" and "unchanged" need it
+            objects_before[id(obj)] = client.find(resource, metadata["name"], metadata.get("namespace", ""))
+        before = objects_before.get(id(obj))
         try:
-            known = as_known_to(client, obj)
-            with at_its_line(one):
+            compatible = as_known_to(client, obj)
+            with at_its_line(manifest):
                 return before, client.apply(
                     resource,
-                    known,
+                    compatible,
                     manager=MANAGER,
                     force=force_conflicts,
                     dry_run=dry_run == "server",
-                    written_as=one.written_as,
+                    written_as=manifest.written_as,
                 )
         except Conflict as error:
             raise Conflict(error.message, hint=error.hint or CONFLICT_HINT) from error
@@ -127,35 +127,35 @@ def apply(
             print_warning(error.message)
             return before, obj
 
-    def tell(result: "tuple[str, Obj | None, Obj]") -> None:
+    def print_result(result: "tuple[str, Obj | None, Obj]") -> None:
         written_as, before, after = result
         name = name_of(after, written_as)
         if output in ("json", "yaml"):
             click.echo(dump(without_notes(after), output))
         else:
-            click.echo(name if output else f"{name} {_what_happened(before, after)}{note}")
+            click.echo(name if output else f"{name} {_what_happened(before, after)}{dry_run_note}")
 
-    placed = [one._replace(obj=in_namespace(one.obj, connection, namespace)) for one in given]
-    spared = [in_namespace(one.obj, connection, namespace) for one in described]
+    namespaced = [manifest._replace(obj=in_namespace(manifest.obj, connection, namespace)) for manifest in applicable]
+    spared = [in_namespace(manifest.obj, connection, namespace) for manifest in manifests]
     run_batch(
         connection,
-        independent_groups(placed, lambda one: _turn_of(one.obj)),
+        independent_groups(namespaced, lambda manifest: _grouping_key(manifest.obj)),
         lambda client, manifest: (manifest.written_as, *apply_one(client, manifest)),
-        tell,
+        print_result,
         BatchAction(
             "applying",
             "applied",
-            _namer(placed),
+            _namer(namespaced),
             again="repeat the command: objects that were applied stay unchanged",
             tries=TRIES,
         ),
-        needed=lambda one: one.obj["kind"] == "Namespace",
+        needed=lambda manifest: manifest.obj["kind"] == "Namespace",
     )
     if prune:
-        _prune(connection, spared, selector, note)
+        _prune(connection, spared, selector, dry_run_note)
 
 
-def _refuse_crowded(given: "Sequence[GivenObject]") -> None:
+def _refuse_crowded(manifests: "Sequence[GivenObject]") -> None:
     """Raises ManifestInvalid for workloads that a node would refuse as new ones, because their replicas cannot all start."""
     from veil.errors import FieldError, ManifestInvalid
     from veil.manifest.kubernetes.shared_names import WORKLOAD_FORMS
@@ -163,7 +163,7 @@ def _refuse_crowded(given: "Sequence[GivenObject]") -> None:
     from veil.manifest.values.located import as_is, path_text
 
     errors = []
-    for manifest in given:
+    for manifest in manifests:
         written_at = form.written_at if (form := WORKLOAD_FORMS.get(manifest.written_as)) else as_is
         for path, message, _ in crowdings(manifest.obj):
             errors.append(FieldError(path_text(written_at(path)), message, manifest.file, manifest.line))
@@ -171,8 +171,11 @@ def _refuse_crowded(given: "Sequence[GivenObject]") -> None:
         raise ManifestInvalid(errors)
 
 
-def _turn_of(obj: "Obj") -> tuple[str, str, str]:
-    """A pool is stored as a Workload, but the Jobs after it become its tasks only once it is there."""
+def _grouping_key(obj: "Obj") -> tuple[str, str, str]:
+    """Returns the kind, namespace and name by which :func:`independent_groups` groups an object.
+
+    A pool counts as a TaskPool, though it is stored as a Workload: the Jobs after it become its tasks only once it exists.
+    """
     from veil.manifest.kubernetes.task_pools import is_pool
     from veil.manifest.schemas import identity_of
 
@@ -181,34 +184,36 @@ def _turn_of(obj: "Obj") -> tuple[str, str, str]:
 
 
 def _namer(objects: "Sequence[GivenObject]") -> "Callable[[GivenObject], str]":
-    """Returns what names an object by kind and name, and by namespace if ``objects`` are in several."""
-    places = {one.obj["metadata"].get("namespace") for one in objects} - {None}
+    """Returns a function that names an object by kind and name, and also by namespace if ``objects`` are in several."""
+    namespaces = {manifest.obj["metadata"].get("namespace") for manifest in objects} - {None}
 
-    def name(one: "GivenObject") -> str:
-        metadata = metadata_of(one.obj)
-        where = f"{metadata['namespace']}/" if len(places) > 1 and "namespace" in metadata else ""
-        return f"{one.obj['kind']} {where}{metadata['name']}"
+    def name(manifest: "GivenObject") -> str:
+        metadata = metadata_of(manifest.obj)
+        prefix = f"{metadata['namespace']}/" if len(namespaces) > 1 and "namespace" in metadata else ""
+        return f"{manifest.obj['kind']} {prefix}{metadata['name']}"
 
     return name
 
 
-def _prune(connection: NodeConnection, placed: "list[Obj]", labels: str, note: str) -> None:
+def _prune(connection: NodeConnection, spared: "list[Obj]", labels: str, dry_run_note: str) -> None:
     from veil.cli.objects.prune import left_over
     from veil.client.kinds import ROLES
     from veil.gitops.retention import why_confirmed, why_kept
 
     with connection.client() as client:
-        for resource, obj in list(left_over(client, placed, labels=labels, manager=MANAGER)):
+        for resource, obj in list(left_over(client, spared, labels=labels, manager=MANAGER)):
             metadata = metadata_of(obj)
-            where = metadata.get("namespace", "")
-            if why := why_kept(obj) or why_confirmed(obj):
+            namespace = metadata.get("namespace", "")
+            if reason := why_kept(obj) or why_confirmed(obj):
                 program = "kubectl" if resource in ROLES else "veil"
-                command = f"{program} delete {resource.kind.lower()}/{metadata['name']}" + (f" -n {where}" if where else "")
-                print_warning(f"{resource.singular}/{metadata['name']} is not pruned, because {why}: `{command}` deletes it")
+                command = f"{program} delete {resource.kind.lower()}/{metadata['name']}" + (
+                    f" -n {namespace}" if namespace else ""
+                )
+                print_warning(f"{resource.singular}/{metadata['name']} is not pruned, because {reason}: `{command}` deletes it")
                 continue
-            if not note:
-                client.delete(resource, metadata["name"], where, uid=metadata["uid"])
-            click.echo(f"{resource.singular}/{metadata['name']} pruned{note}")
+            if not dry_run_note:
+                client.delete(resource, metadata["name"], namespace, uid=metadata["uid"])
+            click.echo(f"{resource.singular}/{metadata['name']} pruned{dry_run_note}")
 
 
 def _what_happened(before: dict[str, object] | None, after: dict[str, object]) -> str:

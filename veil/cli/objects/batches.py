@@ -1,4 +1,4 @@
-"""Works on many objects, several at a time: a node waits for the chain most of the time that one of them takes."""
+"""Works on many objects, several at a time, because a node spends most of each object's time waiting for the chain."""
 
 import threading
 from collections import Counter, deque
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
 
 AT_ONCE = 32
-"""How many objects are on their way to the node at a time. Those of one moment share a transaction."""
+"""How many objects are on their way to the node at a time. Those that arrive together share a transaction."""
 
 FAILURES_IN_A_ROW_MAX = 2 * AT_ONCE
 """After this many Unavailable errors in a row, no further item is begun. One transaction's objects fail together."""
@@ -43,7 +43,7 @@ class BatchAction(Generic[T]):
     again: str = "repeat the command"
     """The hint for items that have failed."""
     tries: int = 1
-    """How often an item is begun while something behind the node is slow or away. An only item is begun once."""
+    """How often an item is tried while something behind the node is slow or unreachable. A single item is tried once."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,21 +92,21 @@ def run_batch(
     item, its error is raised unchanged. With several, each failure is printed, and the raised error names all items that are not
     done. An interruption reports the items that have ended, and waits for no others.
     """
-    waiting = [list(group) for group in groups]
-    count, done = sum(map(len, waiting)), 0
+    pending_groups = [list(group) for group in groups]
+    count, done = sum(map(len, pending_groups)), 0
     failures: list[tuple[T, Exception]] = []
-    left: list[T] = []
-    while waiting:
-        group = _Group(connection, waiting.pop(0), work, action)
+    not_begun: list[T] = []
+    while pending_groups:
+        group = _Group(connection, pending_groups.pop(0), work, action)
         group.run(report, done, count)
         done += len(group.items)
         failures += group.failures
-        left += group.left
+        not_begun += group.left
         if group.has_given_up or any(needed(item) for item, _ in group.failures):
-            left += [item for later in waiting for item in later]
+            not_begun += [item for later in pending_groups for item in later]
             break
     if failures:
-        _raise_failures(failures, left, count, action)
+        _raise_failures(failures, not_begun, count, action)
 
 
 class _Group(Generic[T, R]):
@@ -123,9 +123,9 @@ class _Group(Generic[T, R]):
         self._action = action
         self._waiting = deque(range(len(items)))
         self._outcomes: list[SimpleQueue[_Outcome[R]]] = [SimpleQueue() for _ in items]
-        self._begun = Counter[int]()
+        self._tries = Counter[int]()
         self._failures_in_a_row = 0
-        self._unknown: dict[int, Exception] = {}
+        self._timeouts: dict[int, Exception] = {}
         """The errors of tries that may still take effect. A later try that fails does not change that."""
 
     @property
@@ -133,7 +133,7 @@ class _Group(Generic[T, R]):
         return self._failures_in_a_row >= FAILURES_IN_A_ROW_MAX
 
     def run(self, report: Callable[[R], None], before: int, count: int) -> None:
-        """Works on the items. ``before``: how many of all ``count`` items ended before these."""
+        """Works on the items. ``before`` is how many of all ``count`` items ended before this group."""
         for client in [self._connection.client() for _ in range(min(AT_ONCE, len(self.items)))]:
             threading.Thread(target=self._serve, args=(client,), daemon=True).start()
         reported = 0
@@ -160,11 +160,11 @@ class _Group(Generic[T, R]):
         """Waits for an item, and returns how it ended; those before it are reported already."""
         with suppress(Empty):
             return self._outcomes[number].get(timeout=LOOK_S)
-        about = f"{self._action.doing} {self._action.name(self.items[number])}"
-        with progress(about) as show:
+        activity = f"{self._action.doing} {self._action.name(self.items[number])}"
+        with progress(activity) as show:
             while True:
-                ended = before + number + sum(not queue.empty() for queue in self._outcomes[number:])
-                show(f"{about} ({ended} of {count} {self._action.done})" if count > 1 else about)
+                ended_count = before + number + sum(not queue.empty() for queue in self._outcomes[number:])
+                show(f"{activity} ({ended_count} of {count} {self._action.done})" if count > 1 else activity)
                 with suppress(Empty):
                     return self._outcomes[number].get(timeout=LOOK_S)
 
@@ -173,23 +173,23 @@ class _Group(Generic[T, R]):
             while True:
                 number = self._waiting.popleft()
                 if self.has_given_up:
-                    self._outcomes[number].put(_Outcome(error=self._unknown.get(number)))
+                    self._outcomes[number].put(_Outcome(error=self._timeouts.get(number)))
                     continue
-                self._begun[number] += 1
+                self._tries[number] += 1
                 try:
                     outcome = _Outcome(result=self._work(client, self.items[number]))
                 except Exception as error:  # noqa: BLE001 - the main thread raises it
                     outcome = _Outcome(error=error)
                 if isinstance(outcome.error, DeadlineExceeded):
-                    self._unknown[number] = outcome.error
-                if self._is_worth_another_try(outcome.error, self._begun[number]):
+                    self._timeouts[number] = outcome.error
+                if self._is_worth_another_try(outcome.error, self._tries[number]):
                     self._waiting.append(number)
                 elif outcome.error is not None:
-                    self._outcomes[number].put(_Outcome(error=self._unknown.get(number, outcome.error)))
+                    self._outcomes[number].put(_Outcome(error=self._timeouts.get(number, outcome.error)))
                 else:
                     self._outcomes[number].put(outcome)
 
-    def _is_worth_another_try(self, error: Exception | None, begun: int) -> bool:
+    def _is_worth_another_try(self, error: Exception | None, tries: int) -> bool:
         """Counts failures in a row, and returns True if the item gets another try.
 
         That try comes after the other items, which may give the slow or absent service time to recover.
@@ -198,10 +198,10 @@ class _Group(Generic[T, R]):
             return False
         self._failures_in_a_row = self._failures_in_a_row + 1 if isinstance(error, Unavailable) else 0
         behind_the_node = isinstance(error, Unavailable) and not isinstance(error, NodeUnavailable)
-        return behind_the_node and len(self.items) > 1 and begun < self._action.tries and not self.has_given_up
+        return behind_the_node and len(self.items) > 1 and tries < self._action.tries and not self.has_given_up
 
 
-def _raise_failures(failures: Sequence[tuple[T, Exception]], left: Sequence[T], count: int, action: BatchAction[T]) -> None:
+def _raise_failures(failures: Sequence[tuple[T, Exception]], not_begun: Sequence[T], count: int, action: BatchAction[T]) -> None:
     if count == 1:
         raise failures[0][1]
     for item, error in failures:
@@ -211,13 +211,13 @@ def _raise_failures(failures: Sequence[tuple[T, Exception]], left: Sequence[T], 
         print_error(error)
     errors = [error for _, error in failures]
     unknown = [item for item, error in failures if isinstance(error, DeadlineExceeded | Unanswered)]
-    not_done = [*(item for item, error in failures if not isinstance(error, DeadlineExceeded | Unanswered)), *left]
+    not_done = [*(item for item, error in failures if not isinstance(error, DeadlineExceeded | Unanswered)), *not_begun]
     texts = [f"{len(not_done)} of {count} were not {action.done}: {_names(not_done, action)}"] if not_done else []
     texts += [f"of {len(unknown)} it is not known whether they were {action.done}: {_names(unknown, action)}"] if unknown else []
     if all(isinstance(error, Unavailable) for error in errors):
         raise Unavailable("; ".join(texts), hint=action.again)
-    family = Untrusted if any(isinstance(error, Untrusted) for error in errors) else Refused
-    raise family("; ".join(texts), hint=f"fix the errors above, then {action.again}")
+    error_class = Untrusted if any(isinstance(error, Untrusted) for error in errors) else Refused
+    raise error_class("; ".join(texts), hint=f"fix the errors above, then {action.again}")
 
 
 def _names(items: Sequence[T], action: BatchAction[T]) -> str:

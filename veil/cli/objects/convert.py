@@ -1,4 +1,4 @@
-"""Implements `veil convert`: a compose file as manifests."""
+"""Implements `veil convert`, which turns a compose file into manifests."""
 
 import os
 from collections.abc import Iterator, Mapping
@@ -39,8 +39,8 @@ def convert(file: Path | None) -> None:
     path = _found(file)
     manifests = converted(path)
     click.echo(printed(manifests), nl=False)
-    for one in manifests:
-        for remark, line in zip(one.remarks, one.lines, strict=True):
+    for manifest in manifests:
+        for remark, line in zip(manifest.remarks, manifest.lines, strict=True):
             print_warning(f"{path}:{line}: {remark}")
 
 
@@ -50,16 +50,16 @@ def converted(path: Path) -> "list[Converted]":
     from veil.manifest.compose.convert import convert as manifests_of
     from veil.manifest.parse import MANIFEST_MAX_BYTES
 
-    def look(beside: str) -> "Found":
-        there = path.parent / Path(beside).expanduser()
-        if there.is_dir():
-            return _Folder(there)
-        return _content(there) if there.is_file() else None
+    def look(relative_path: str) -> "Found":
+        target = path.parent / Path(relative_path).expanduser()
+        if target.is_dir():
+            return _Folder(target)
+        return _content(target) if target.is_file() else None
 
     unset: set[str] = set()
     try:
-        own = look(".env")
-        variables = _variables(path.with_name(".env"), own, unset) if isinstance(own, bytes) else {}
+        env_content = look(".env")
+        variables = _variables(path.with_name(".env"), env_content, unset) if isinstance(env_content, bytes) else {}
         folder = str(path.parent.resolve())
         with path.open("rb") as file:
             text = file.read(MANIFEST_MAX_BYTES + 1)
@@ -81,9 +81,8 @@ def _variables(path: Path, content: bytes, unset: set[str]) -> dict[str, str]:
 class _Folder(Mapping[str, bytes]):
     """Maps the names of the files below a directory to their contents.
 
-    They are read when they are asked for: there may be a disk full of them.
-
-    Raises OSError when those are asked for that it may not read.
+    It reads a file only on demand, because there may be a disk full of them.
+    It raises OSError if a file or folder that is asked for cannot be read.
     """
 
     def __init__(self, path: Path) -> None:
@@ -91,12 +90,12 @@ class _Folder(Mapping[str, bytes]):
 
         self._path = path
         self._errors: list[OSError] = []
-        below = (
+        paths = (
             Path(folder) / name
             for folder, _, names in os.walk(path, onerror=self._errors.append, followlinks=True)
             for name in names
         )
-        self._names = sorted(str(one.relative_to(path)) for one in islice(filter(Path.is_file, below), FILES_MAX + 1))
+        self._names = sorted(str(file.relative_to(path)) for file in islice(filter(Path.is_file, paths), FILES_MAX + 1))
 
     def __getitem__(self, name: str) -> bytes:
         return _content(self._path / name)
@@ -133,13 +132,13 @@ def printed(manifests: "list[Converted]") -> str:
 def _found(file: Path | None) -> Path:
     from veil.errors import ConfigInvalid
 
-    found = file or next((Path(name) for name in USUAL_NAMES if Path(name).is_file()), None)
-    if found is None:
+    path = file or next((Path(name) for name in USUAL_NAMES if Path(name).is_file()), None)
+    if path is None:
         raise ConfigInvalid("there is no compose file in this directory", hint="name one with -f")
-    override = found.with_name(f"{found.stem}.override{found.suffix}")
+    override = path.with_name(f"{path.stem}.override{path.suffix}")
     if file is None and override.is_file():
         raise ConfigInvalid(
-            f"{override} overrides {found}, and `veil convert` reads only one file",
+            f"{override} overrides {path}, and `veil convert` reads only one file",
             hint="convert the file that `docker compose config` prints, or name one with -f",
         )
-    return found
+    return path

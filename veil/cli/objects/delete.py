@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from veil.client.kinds import Resource
 
     Doomed = tuple[Resource, str, str, str]
-    """Holds what is to be deleted: kind, namespace, name, and the kind that a manifest has it as."""
+    """Names an object to delete: its resource, namespace and name, and the kind as its manifest writes it."""
 
 POLL_S = 0.5
 
@@ -58,58 +58,64 @@ def delete(
     from veil.errors import ConfigInvalid, NotFound, NotSeenYet
     from veil.kube_rules.selectors import selector as matching
 
-    def delete_one(client: "BlockingClient", one: "Doomed") -> "tuple[Doomed, str | None]":
+    def delete_one(client: "BlockingClient", target: "Doomed") -> "tuple[Doomed, str | None]":
         """Deletes the object, and returns it with its uid if it was there."""
-        resource, place, name, written_as = one
+        resource, object_namespace, name, written_as = target
         try:
-            answer = client.delete(resource, name, place, written_as=written_as)
-            return one, str((answer.get("details") or answer["metadata"]).get("uid", ""))
+            answer = client.delete(resource, name, object_namespace, written_as=written_as)
+            return target, str((answer.get("details") or answer["metadata"]).get("uid", ""))
         except NotSeenYet as error:
             print_warning(error.message)
-            return one, str((client.find(resource, name, place) or {"metadata": {}})["metadata"].get("uid", ""))
+            return target, str((client.find(resource, name, object_namespace) or {"metadata": {}})["metadata"].get("uid", ""))
         except NotFound:
             if not ignore_not_found:
                 raise
-            return one, None
+            return target, None
 
-    def tell(result: "tuple[Doomed, str | None]") -> None:
-        one, uid = result
+    def print_deleted(result: "tuple[Doomed, str | None]") -> None:
+        target, uid = result
         if uid is not None:
-            gone.append((one, uid))
-            click.echo(f"{_kind_of(one)}/{one[2]} deleted")
+            deleted.append((target, uid))
+            click.echo(f"{_kind_of(target)}/{target[2]} deleted")
 
     if bool(words) == bool(files or kustomize):
         raise ConfigInvalid("name manifests (-f, -k), or a kind and names", hint="`veil delete -f FILE`, `veil delete wl NAME`")
-    gone: list[tuple[Doomed, str]] = []
+    deleted: list[tuple[Doomed, str]] = []
     deadline = time.monotonic() + parse_duration(timeout)
     where = connection.namespace(namespace)
     with connection.client() as client:
         if files or kustomize:
-            doomed, is_selected = [], matching(labels=selector)
-            described = with_effect(
+            targets, is_selected = [], matching(labels=selector)
+            manifests = with_effect(
                 given_objects(files, kustomize, connection, namespace, recursive=recursive, rules=False), connection, namespace
             )
-            for given in reversed(described):
-                metadata = in_namespace(given.obj, connection, namespace)["metadata"]
-                if is_selected(given.obj):
-                    doomed.append((of_object(given.obj), metadata.get("namespace", ""), metadata["name"], given.written_as))
+            for manifest in reversed(manifests):
+                metadata = in_namespace(manifest.obj, connection, namespace)["metadata"]
+                if is_selected(manifest.obj):
+                    targets.append(
+                        (of_object(manifest.obj), metadata.get("namespace", ""), metadata["name"], manifest.written_as)
+                    )
         else:
-            doomed = _named(client, words, where, selector, everything)
-        if not doomed:
+            targets = _named(client, words, where, selector, everything)
+        if not targets:
             click.echo("nothing was found to delete", err=True)
-        groups = independent_groups(doomed, lambda one: (one[0].kind, one[1], one[2]))
-        again = "repeat the command with --ignore-not-found"
+        groups = independent_groups(targets, lambda target: (target[0].kind, target[1], target[2]))
+        retry_hint = "repeat the command with --ignore-not-found"
         run_batch(
-            connection, groups, delete_one, tell, BatchAction("deleting", "deleted", lambda one: f"{one[0].kind} {one[2]}", again)
+            connection,
+            groups,
+            delete_one,
+            print_deleted,
+            BatchAction("deleting", "deleted", lambda target: f"{target[0].kind} {target[2]}", retry_hint),
         )
         if wait:
-            for one, uid in gone:
-                with progress(f"waiting until {one[0].kind} {one[2]} is gone"):
-                    _await_gone(client, one, uid, deadline)
+            for target, uid in deleted:
+                with progress(f"waiting until {target[0].kind} {target[2]} is gone"):
+                    _await_gone(client, target, uid, deadline)
 
 
-def _kind_of(doomed: "Doomed") -> str:
-    resource, _, _, written_as = doomed
+def _kind_of(target: "Doomed") -> str:
+    resource, _, _, written_as = target
     if not written_as:
         return resource.singular
     from veil.manifest.kubernetes.shared_names import printed_kind
@@ -120,38 +126,41 @@ def _kind_of(doomed: "Doomed") -> str:
 def _named(client: "BlockingClient", words: tuple[str, ...], where: str, selector: str, everything: bool) -> "list[Doomed]":
     from veil.errors import ConfigInvalid
 
-    found, wanted = [], names_of(words, kind_needed=True)
-    refuse_beside_names(wanted, {"-l": selector, "--all": everything})
-    for resource, name in wanted:
+    targets, requested = [], names_of(words, kind_needed=True)
+    refuse_beside_names(requested, {"-l": selector, "--all": everything})
+    for resource, name in requested:
         if name:
-            found.append((resource, where, name, ""))
+            targets.append((resource, where, name, ""))
         elif selector or everything:
             items = client.list(resource, where, labels=selector)["items"]
-            found += [(resource, item["metadata"].get("namespace", ""), item["metadata"]["name"], "") for item in items]
+            targets += [(resource, item["metadata"].get("namespace", ""), item["metadata"]["name"], "") for item in items]
         else:
             raise ConfigInvalid(f"which {resource.plural}?", hint="name them, select them with -l, or say --all")
-    return found
+    return targets
 
 
-def _await_gone(client: "BlockingClient", one: "Doomed", uid: str, deadline: float) -> None:
-    """Another one of its name is not waited for: of a deleted pod there always is one."""
+def _await_gone(client: "BlockingClient", target: "Doomed", uid: str, deadline: float) -> None:
+    """Waits until the object with ``uid`` is gone, and a workload's instances too.
+
+    It ignores a new object with the same name: a deleted pod always gets one.
+    """
     from veil.client.kinds import CLAIMS, GITSOURCES, INSTANCES, WORKLOADS
     from veil.errors import DeadlineExceeded
 
-    resource, where, name, _ = one
+    resource, namespace, name, _ = target
     while True:
-        live = client.find(resource, name, where)
-        left = [name] if live and live["metadata"].get("uid", uid) == uid else []
-        if resource == WORKLOADS and not left:
-            items = client.list(INSTANCES, where, labels=f"veil.dev/workload={name}")["items"]
-            left = [item["metadata"]["name"] for item in items]
-        if not left:
+        live = client.find(resource, name, namespace)
+        remaining = [name] if live and live["metadata"].get("uid", uid) == uid else []
+        if resource == WORKLOADS and not remaining:
+            items = client.list(INSTANCES, namespace, labels=f"veil.dev/workload={name}")["items"]
+            remaining = [item["metadata"]["name"] for item in items]
+        if not remaining:
             return
         if time.monotonic() > deadline:
             is_explained = resource.kind in (GITSOURCES.kind, CLAIMS.kind)
-            look = f"`veil why {resource.kind.lower()}/{name}`" if is_explained else f"`veil get {resource.plural}`"
+            command = f"`veil why {resource.kind.lower()}/{name}`" if is_explained else f"`veil get {resource.plural}`"
             raise DeadlineExceeded(
-                f"still there: {', '.join(left)}",
-                hint=f"the deletion continues: check with {look}, or wait longer with --timeout",
+                f"still there: {', '.join(remaining)}",
+                hint=f"the deletion continues: check with {command}, or wait longer with --timeout",
             )
         time.sleep(POLL_S)

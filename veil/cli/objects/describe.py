@@ -39,11 +39,11 @@ def describe(connection: NodeConnection, words: tuple[str, ...], namespace: str)
     with connection.client() as client:
         if is_bare_name(words) and client.find(INSTANCES, words[0], where):
             words = (INSTANCES.plural, *words)
-        fetched = []
+        live_objects = []
         for resource, name in names_of(words):
             names = [name] if name else [item["metadata"]["name"] for item in client.list(resource, where)["items"]]
-            fetched += [(resource, client.get(resource, object_name, where)) for object_name in names]
-        for index, (resource, obj) in enumerate(fetched):
+            live_objects += [(resource, client.get(resource, object_name, where)) for object_name in names]
+        for index, (resource, obj) in enumerate(live_objects):
             click.echo("\n" * bool(index) + "\n".join(_description_lines(client, resource, obj)))
 
 

@@ -49,8 +49,8 @@ def forms_of(kind: str) -> list[DescribedForm]:
     if kind == "Secret":
         forms = [_with_fields(forms[0], {"stringData": _STRING_DATA})]
     if kind in (*schemas.KINDS, *schemas.FILE_KINDS):
-        own = schemas.schema(kind)
-        forms.append(DescribedForm(kind, own["properties"]["apiVersion"]["description"], own))
+        own_schema = schemas.schema(kind)
+        forms.append(DescribedForm(kind, own_schema["properties"]["apiVersion"]["description"], own_schema))
     return [_with_fields(form, {"apiVersion": {"type": "string", "description": form.api_version}}) for form in forms]
 
 

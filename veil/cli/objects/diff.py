@@ -1,4 +1,4 @@
-"""Implements `veil diff`: what manifests would change, found by a dry run of the node's API. Nothing is sent to the chain."""
+"""Implements `veil diff`, which shows what manifests would change, by a dry run of the node's API. Nothing goes to the chain."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -34,19 +34,19 @@ class _Change(NamedTuple):
 
 
 class Comparing(click.Command):
-    """Ends as kubectl's diff does: a script that reads the exit code has to tell an error from a difference."""
+    """Gives errors an exit code of 2 or more, as kubectl's diff does, so that a script can tell an error from a difference."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        with _failing():
+        with _exit_on_error():
             return super().parse_args(ctx, args)
 
     def invoke(self, ctx: click.Context) -> Any:
-        with _failing():
+        with _exit_on_error():
             return super().invoke(ctx)
 
 
 @contextmanager
-def _failing() -> Iterator[None]:
+def _exit_on_error() -> Iterator[None]:
     try:
         yield
     except click.UsageError as error:
@@ -87,33 +87,33 @@ def diff(
     from veil.manifest.validation.validate import default
     from veil.manifest.values.confidential import with_confidential
 
-    given = with_effect(given_objects(files, kustomize, connection, namespace, recursive=recursive), connection, namespace)
-    given = to_apply(given, connection, namespace)
-    objects = [one._replace(obj=in_namespace(one.obj, connection, namespace)) for one in given]
-    made = {one.obj["metadata"]["name"] for one in objects if one.obj["kind"] == "Namespace"}
+    manifests = with_effect(given_objects(files, kustomize, connection, namespace, recursive=recursive), connection, namespace)
+    manifests = to_apply(manifests, connection, namespace)
+    objects = [manifest._replace(obj=in_namespace(manifest.obj, connection, namespace)) for manifest in manifests]
+    new_namespaces = {manifest.obj["metadata"]["name"] for manifest in objects if manifest.obj["kind"] == "Namespace"}
     changes: list[_Change] = []
 
-    def compare(client: "BlockingClient", one: "GivenObject") -> _Change:
-        obj, resource, metadata = one.obj, of_object(one.obj), metadata_of(one.obj)
+    def compare(client: "BlockingClient", manifest: "GivenObject") -> _Change:
+        obj, resource, metadata = manifest.obj, of_object(manifest.obj), metadata_of(manifest.obj)
         before = client.find(resource, metadata["name"], metadata.get("namespace", ""))
         _require_whole(before)
         try:
-            known = as_known_to(client, obj)
-            with at_its_line(one):
+            compatible = as_known_to(client, obj)
+            with at_its_line(manifest):
                 after = client.apply(
-                    resource, known, manager=MANAGER, force=force_conflicts, dry_run=True, written_as=one.written_as
+                    resource, compatible, manager=MANAGER, force=force_conflicts, dry_run=True, written_as=manifest.written_as
                 )
         except Conflict as error:
             raise Conflict(error.message, hint=error.hint or CONFLICT_HINT) from error
         except NotFound:
-            if metadata.get("namespace") not in made:
+            if metadata.get("namespace") not in new_namespaces:
                 raise
             obj = with_confidential(obj, None, by_default=bool(policy_spec(client).get("sealedByDefault")))
             after = obj if resource in ROLES else masked(default(obj))  # its namespace is made by the same manifests
         name = "/".join(part for part in (metadata.get("namespace", ""), resource.singular, metadata["name"]) if part)
         return _Change(obj, before is None, difference(before, after, name))
 
-    def tell(change: _Change) -> None:
+    def record_change(change: _Change) -> None:
         changes.append(change)
         if output is None:
             show(change.lines)
@@ -122,8 +122,8 @@ def diff(
         connection,
         [objects],
         compare,
-        tell,
-        BatchAction("comparing", "compared", lambda one: f"{one.obj['kind']} {one.obj['metadata']['name']}"),
+        record_change,
+        BatchAction("comparing", "compared", lambda manifest: f"{manifest.obj['kind']} {manifest.obj['metadata']['name']}"),
     )
     if output is not None:
         click.echo(dump({"items": [_entry(change) for change in changes]}, output))
@@ -138,7 +138,7 @@ def show(lines: list[str]) -> None:
 
 
 def _require_whole(live: "Obj | None") -> None:
-    """Raises Forbidden for an object of which the node asked sees a part only."""
+    """Raises Forbidden if the node can read only a part of the object."""
     from veil.errors import Forbidden
     from veil.manifest.withheld import withheld_from
 

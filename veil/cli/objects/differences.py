@@ -16,7 +16,7 @@ _COMPARED = ("name", "namespace", "labels")
 
 
 def difference(before: Obj | None, after: Obj | None, name: str) -> list[str]:
-    """Returns the lines of the diff, none when nothing differs. None: there is no such object."""
+    """Returns the lines of the diff; none if nothing differs. A side is None if the object does not exist there."""
     old, new = _compared(before), _compared(after)
     if old == new and not _mark_credentials(before, after, old, new):
         return []
@@ -49,12 +49,12 @@ def _lines(obj: Obj) -> list[str]:
 
 
 def _mark_credentials(before: Obj | None, after: Obj | None, old: Obj, new: Obj) -> bool:
-    """True if credentials differ, which it marks.
+    """Marks the credentials in ``old`` and ``new`` if they differ, and returns True then.
 
-    They are never shown: a next generation that nothing else would make tells it.
+    Credentials are never shown, so the sign of a change is a new generation that nothing else explains.
     """
-    differ = before and after and before["metadata"].get("generation") != after["metadata"].get("generation")
-    if not differ or not new.get("spec", {}).get("credentials"):
+    is_new_generation = before and after and before["metadata"].get("generation") != after["metadata"].get("generation")
+    if not is_new_generation or not new.get("spec", {}).get("credentials"):
         return False
     for obj, side in ((old, "before"), (new, "after")):
         obj["spec"]["credentials"] = dict.fromkeys(obj["spec"]["credentials"], f"{MASK} ({side})")
@@ -62,14 +62,18 @@ def _mark_credentials(before: Obj | None, after: Obj | None, old: Obj, new: Obj)
 
 
 def _mask(old: Obj, new: Obj) -> None:
-    """Changes both in place: a secret that is the same in both reads the same, another one says on which side it is."""
+    """Masks the secrets of both objects in place. The mask of a secret that changes says on which side it is."""
     sealed = any(_workload_spec(obj).get("confidential") for obj in (old, new))
-    olds, news = (dict(_secrets(obj, sealed)) for obj in (old, new))
-    values = {where: (place[key], news[where][0][news[where][1]]) for where, (place, key) in olds.items() if where in news}
-    for secrets, side in ((olds, "before"), (news, "after")):
-        for where, (place, key) in secrets.items():
-            one, other = values.get(where, ("", ""))
-            place[key] = MASK if one == other else f"{MASK} ({side})"
+    old_secrets, new_secrets = (dict(_secrets(obj, sealed)) for obj in (old, new))
+    values = {
+        secret_id: (holder[key], new_secrets[secret_id][0][new_secrets[secret_id][1]])
+        for secret_id, (holder, key) in old_secrets.items()
+        if secret_id in new_secrets
+    }
+    for secrets, side in ((old_secrets, "before"), (new_secrets, "after")):
+        for secret_id, (holder, key) in secrets.items():
+            old_value, new_value = values.get(secret_id, ("", ""))
+            holder[key] = MASK if old_value == new_value else f"{MASK} ({side})"
 
 
 def _workload_spec(obj: Obj) -> Obj:
@@ -78,7 +82,7 @@ def _workload_spec(obj: Obj) -> Obj:
 
 
 def _secrets(obj: Obj, sealed: bool) -> Iterator[tuple[tuple[str, str, str], tuple[Obj, str]]]:
-    """Yields every secret value: what it is called, and the mapping and key that have it.
+    """Yields an identifier for each secret value, and the mapping and key that hold it.
 
     They are a Secret's data, the files of secrets, and in a sealed template those of configs and the values of variables too.
     """

@@ -1,4 +1,4 @@
-"""Implements `veil edit`: an object in an editor, and what was changed applied."""
+"""Implements `veil edit`, which opens an object in an editor, and applies the changes."""
 
 import click
 
@@ -23,13 +23,13 @@ def edit(connection: NodeConnection, words: tuple[str, ...], namespace: str) -> 
         raise ConfigInvalid("name exactly one object", hint="for example `veil edit workload/hello`")
     with connection.client() as client:
         live = client.get(resource, name, connection.namespace(namespace))
-        shown = dump({key: value for key, value in without_notes(live).items() if key != "status"}, "yaml")
-        text, refusal = shown, ""
+        original = dump({key: value for key, value in without_notes(live).items() if key != "status"}, "yaml")
+        text, refusal = original, ""
         while True:
             head = ABOUT + "".join(f"# {line}\n" for line in refusal.splitlines())
-            given = click.edit(head + text, extension=".yaml")
-            text = "".join(line for line in (given or "").splitlines(keepends=True) if not line.startswith("#"))
-            if not text.strip() or text == shown:
+            edited_text = click.edit(head + text, extension=".yaml")
+            text = "".join(line for line in (edited_text or "").splitlines(keepends=True) if not line.startswith("#"))
+            if not text.strip() or text == original:
                 if refusal:
                     raise InvalidInput(refusal, hint="nothing was changed")
                 click.echo("no change")

@@ -1,4 +1,4 @@
-"""Implements `veil explain`: the fields of a kind, from the schemas that validation uses. Needs no node."""
+"""Implements `veil explain`, which shows the fields of a kind from the schemas that validation uses. It needs no node."""
 
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
@@ -37,14 +37,14 @@ def explain(path: str, recursive: bool) -> None:
     paragraphs = filter(None, (part.get("description"), " ".join(value_sentences(part)), fate))
     click.secho("\nDESCRIPTION:", bold=True)
     click.echo(_wrapped("\n\n".join(paragraphs), "  "))
-    if known := fields_of(part):
+    if known_fields := fields_of(part):
         click.echo(f"\n{click.style('FIELDS:', bold=True)}")
         _print_fields(part, path, "  ", recursive)
-    _print_unhonoured(unhonoured_below(kind, fields, known))
+    _print_unhonoured(unhonoured_below(kind, fields, known_fields))
 
 
 def _kind_called(word: str) -> str:
-    """Raises ConfigInvalid."""
+    """Returns the kind that ``word`` names. Raises ConfigInvalid."""
     from veil.client.kinds import find
     from veil.manifest.schemas import FILE_KINDS, ROLE_KINDS
 
@@ -70,14 +70,15 @@ def _field_in(form: "DescribedForm", word: str, fields: Sequence[str]) -> tuple[
 
     part, fate = form.schema, ""
     for index, field in enumerate(fields):
-        known = fields_of(part)
-        fate = unhonoured_below(form.kind, fields[:index], known).get(field, "")
-        if field not in known and not fate:
-            where = ".".join([word, *fields[:index]])
+        known_fields = fields_of(part)
+        fate = unhonoured_below(form.kind, fields[:index], known_fields).get(field, "")
+        if field not in known_fields and not fate:
+            parent_path = ".".join([word, *fields[:index]])
             raise ConfigInvalid(
-                f"{where} has no field {field!r}", hint=f"{did_you_mean(field, known)}it has: {', '.join(known) or 'none'}"
+                f"{parent_path} has no field {field!r}",
+                hint=f"{did_you_mean(field, known_fields)}it has: {', '.join(known_fields) or 'none'}",
             )
-        part = known.get(field, {})
+        part = known_fields.get(field, {})
     return part, fate
 
 
@@ -91,15 +92,15 @@ def _print_unhonoured(fates: dict[str, str]) -> None:
 def _print_fields(part: "Schema", path: str, indent: str, recursive: bool) -> None:
     from veil.cli.objects.described_kinds import fields_of, required_in, type_name, value_sentences
 
-    for name, below in fields_of(part).items():
-        needed = click.style(" -required-", fg="yellow") if name in required_in(part) else ""
-        click.echo(f"{indent}{click.style(name, bold=True)} <{type_name(below)}>{needed}")
+    for name, field_schema in fields_of(part).items():
+        required_mark = click.style(" -required-", fg="yellow") if name in required_in(part) else ""
+        click.echo(f"{indent}{click.style(name, bold=True)} <{type_name(field_schema)}>{required_mark}")
         if recursive:
-            _print_fields(below, f"{path}.{name}", indent + "  ", recursive)
+            _print_fields(field_schema, f"{path}.{name}", indent + "  ", recursive)
             continue
-        summary, _, corner_cases = below.get("description", "").partition("\n\n")
+        summary, _, corner_cases = field_schema.get("description", "").partition("\n\n")
         more = f"`veil explain {path}.{name}` says more." if corner_cases else ""
-        click.echo(_wrapped(" ".join(filter(None, (summary, *value_sentences(below), more))), indent + "  ") + "\n")
+        click.echo(_wrapped(" ".join(filter(None, (summary, *value_sentences(field_schema), more))), indent + "  ") + "\n")
 
 
 def _wrapped(text: str, indent: str) -> str:

@@ -1,4 +1,4 @@
-"""`veil fits`: asks the cluster whether the workloads of manifests would find places, and starts nothing."""
+"""Implements `veil fits`, which asks the cluster whether the workloads of manifests would find places, and starts nothing."""
 
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
@@ -62,17 +62,17 @@ def fits(
 
     if not (timeout_s := parse_duration(timeout)):
         raise ConfigInvalid("--timeout must be more than 0", hint="for example 30s, or 5m")
-    described = with_effect(given_objects(files, kustomize, connection, namespace, recursive=recursive), None, namespace)
-    given = filter(matching(labels=selector), (one.obj for one in described))
-    objects = [in_namespace(obj, connection, namespace) for obj in given]
-    asked, others = ([obj for obj in objects if (obj["kind"] in ASKED_KINDS) is wanted] for wanted in (True, False))
-    if not asked:
+    manifests = with_effect(given_objects(files, kustomize, connection, namespace, recursive=recursive), None, namespace)
+    selected_objects = filter(matching(labels=selector), (manifest.obj for manifest in manifests))
+    objects = [in_namespace(obj, connection, namespace) for obj in selected_objects]
+    workloads, others = ([obj for obj in objects if (obj["kind"] in ASKED_KINDS) is wanted] for wanted in (True, False))
+    if not workloads:
         raise ConfigInvalid(NO_WORKLOAD, hint=NO_WORKLOAD_HINT)
     claims, items = [obj for obj in others if obj["kind"] == "PersistentVolumeClaim"], list["Obj"]()
     with connection.client() as client:
-        for number, obj in enumerate(asked, 1):
+        for number, obj in enumerate(workloads, 1):
             try:
-                with progress(f"asking the cluster about {obj['metadata']['name']} ({number} of {len(asked)})"):
+                with progress(f"asking the cluster about {obj['metadata']['name']} ({number} of {len(workloads)})"):
                     items.append(_ask(client, [obj, *claims], timeout_s))
             except VeilError as error:
                 if not items:
@@ -80,9 +80,9 @@ def fits(
                 items.append(failed(obj, error))
             if output == "text":
                 click.echo("\n".join(_lines(items[-1])))
-    found = review(items, others)
-    click.echo("\n".join(_ending(found)) if output == "text" else dump(found, output))
-    raise click.exceptions.Exit(_EXIT_CODES[found["answer"]])
+    report = review(items, others)
+    click.echo("\n".join(_ending(report)) if output == "text" else dump(report, output))
+    raise click.exceptions.Exit(_EXIT_CODES[report["answer"]])
 
 
 def _ask(client: "BlockingClient", objects: "list[Obj]", timeout_s: float) -> "Obj":
@@ -92,7 +92,7 @@ def _ask(client: "BlockingClient", objects: "list[Obj]", timeout_s: float) -> "O
     try:
         item: Obj = client.fits(objects, timeout_s=timeout_s)["items"][0]
     except NotFound as error:
-        if error.hint:  # of a missing namespace; a route that is missing has none
+        if error.hint:  # a missing namespace has a hint, and a missing route has none
             raise
         raise NotFound("this node takes no questions", hint="update it: `veil version` shows its release") from error
     return item
@@ -101,13 +101,13 @@ def _ask(client: "BlockingClient", objects: "list[Obj]", timeout_s: float) -> "O
 def _lines(item: "Obj") -> Iterator[str]:
     word, colour = _WORDS[item["answer"]]
     reason = f" ({item['reason']})" if item["reason"] else ""
-    said = printable(f"{item['message']}{reason}")
-    yield f"{item['kind'].lower()}/{item['name']}: {click.style(word, fg=colour, bold=True)}: {said}"
+    message = printable(f"{item['message']}{reason}")
+    yield f"{item['kind'].lower()}/{item['name']}: {click.style(word, fg=colour, bold=True)}: {message}"
     yield from (f"  {printable(note)}" for note in item["notes"])
 
 
-def _ending(found: "Obj") -> Iterator[str]:
-    if found["skipped"]:
-        named = ", ".join(f"{one['kind'].lower()}/{one['name']}" for one in found["skipped"])
-        yield f"Skipped, because only workloads need places: {named}."
-    yield from found["notes"]
+def _ending(report: "Obj") -> Iterator[str]:
+    if report["skipped"]:
+        names = ", ".join(f"{obj['kind'].lower()}/{obj['name']}" for obj in report["skipped"])
+        yield f"Skipped, because only workloads need places: {names}."
+    yield from report["notes"]

@@ -1,4 +1,7 @@
-"""Implements `veil get`: objects in the columns of :mod:`veil.api.kinds`, or in another form; `-w` follows their changes."""
+"""Implements `veil get`, which lists objects in the columns of :mod:`veil.api.kinds`, or in another format.
+
+With `-w` it follows their changes.
+"""
 
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -87,10 +90,10 @@ def get(
                 for change in client.watch(resource, where, since="", labels=selector, fields=_by_name(name) or fields):
                     click.echo(_formatted(resource, change.object, str(output)))
             return
-        since, shown = _tables(client, wanted, query, output == "wide", all_namespaces, no_headers)
+        since, table_count = _tables(client, wanted, query, output == "wide", all_namespaces, no_headers)
         if watch:
-            headed = bool(shown) or no_headers
-            _follow(client, wanted[0], query, since, output == "wide", all_namespaces, headed)
+            is_header_done = bool(table_count) or no_headers
+            _follow(client, wanted[0], query, since, output == "wide", all_namespaces, is_header_done)
 
 
 class ObjectQuery(NamedTuple):
@@ -112,12 +115,12 @@ class ObjectQuery(NamedTuple):
         if not self.sort_by:
             return items
 
-        def place(item: Any) -> tuple[bool, bool, Any]:
-            found = jsonpath.values(self.sort_by.strip("{}"), of(item))
-            value = found[0] if found else ""
-            return bool(found), isinstance(value, str), value if isinstance(value, (str, int, float)) else str(value)
+        def sort_key(item: Any) -> tuple[bool, bool, Any]:
+            values = jsonpath.values(self.sort_by.strip("{}"), of(item))
+            value = values[0] if values else ""
+            return bool(values), isinstance(value, str), value if isinstance(value, (str, int, float)) else str(value)
 
-        return sorted(items, key=place)
+        return sorted(items, key=sort_key)
 
 
 def _by_name(name: str) -> str:
@@ -125,22 +128,22 @@ def _by_name(name: str) -> str:
 
 
 def _objects(client: "BlockingClient", wanted: "list[tuple[Resource, str]]", query: ObjectQuery, output: str) -> None:
-    found: list[tuple[Any, Any]] = []
+    results: list[tuple[Any, Any]] = []
     for resource, name in wanted:
         if name:
-            found.append((resource, client.get(resource, name, query.namespace)))
+            results.append((resource, client.get(resource, name, query.namespace)))
         else:
-            found += [(resource, item) for item in query.listed(client, resource)["items"]]
-    found = query.sorted(found, lambda one: one[1])
+            results += [(resource, item) for item in query.listed(client, resource)["items"]]
+    results = query.sorted(results, lambda pair: pair[1])
     if output == "name":
-        for resource, obj in found:
+        for resource, obj in results:
             click.echo(_formatted(resource, obj, output))
     elif len(wanted) == 1 and wanted[0][1]:
-        click.echo(_formatted(*found[0], output), nl=not output.startswith(JSONPATH))
+        click.echo(_formatted(*results[0], output), nl=not output.startswith(JSONPATH))
     else:
-        items = [without_notes(obj) for _, obj in found]
-        listed = {"apiVersion": "v1", "kind": "List", "metadata": {}, "items": items}
-        click.echo(_dumped(listed, output), nl=not output.startswith(JSONPATH))
+        items = [without_notes(obj) for _, obj in results]
+        list_object = {"apiVersion": "v1", "kind": "List", "metadata": {}, "items": items}
+        click.echo(_dumped(list_object, output), nl=not output.startswith(JSONPATH))
 
 
 def _formatted(resource: "Resource", obj: dict[str, Any], output: str) -> str:
@@ -164,7 +167,7 @@ def _tables(
     no_headers: bool,
 ) -> tuple[str, int]:
     """Prints one table for each kind; returns the version to watch from, and how many tables were not empty."""
-    since, shown = "", 0
+    since, table_count = "", 0
     tables: dict[Any, dict[str, Any]] = {}
     for resource, name in wanted:
         table = client.get(resource, name, query.namespace, table=True) if name else query.listed(client, resource, table=True)
@@ -175,15 +178,15 @@ def _tables(
             tables[resource] = table
     for resource, table in tables.items():
         if query.sort_by:  # rows have metadata alone
-            whole = {item["metadata"]["name"]: item for item in query.listed(client, resource)["items"]}
-            table["rows"] = query.sorted(table["rows"], lambda row: whole.get(row["object"]["metadata"]["name"], {}))  # noqa: B023
+            objects_by_name = {item["metadata"]["name"]: item for item in query.listed(client, resource)["items"]}
+            table["rows"] = query.sorted(table["rows"], lambda row: objects_by_name.get(row["object"]["metadata"]["name"], {}))  # noqa: B023
         header, rows = table_rows(table, wide=wide, namespaces=all_namespaces and resource.namespaced)
         if not rows:
             continue
         lines = columns(header, rows)
-        click.echo("\n" * bool(shown) + "\n".join(lines[1:] if no_headers else lines))
-        shown += 1
-    if not shown:
+        click.echo("\n" * bool(table_count) + "\n".join(lines[1:] if no_headers else lines))
+        table_count += 1
+    if not table_count:
         from veil.cli.missing import missing_namespace
 
         where = query.namespace
@@ -191,7 +194,7 @@ def _tables(
         click.echo(f"no {', '.join(resource.plural for resource in tables)}{place}", err=True)
         if place and (missing := missing_namespace(client, where)):
             print_warning(missing)
-    return since, shown
+    return since, table_count
 
 
 def _follow(
@@ -201,7 +204,7 @@ def _follow(
     since: str,
     wide: bool,
     all_namespaces: bool,
-    headed: bool,
+    is_header_done: bool,
 ) -> None:
     resource, name = wanted
     fields = _by_name(name) or query.fields
@@ -209,7 +212,7 @@ def _follow(
         header, rows = table_rows(change.object, wide=wide, namespaces=all_namespaces and resource.namespaced)
         note = "   (deleted)" if change.type == "DELETED" else ""
         lines = columns(header, rows)
-        if not headed:
+        if not is_header_done:
             click.echo(lines[0])
-            headed = True
+            is_header_done = True
         click.echo(lines[1] + note)

@@ -1,4 +1,4 @@
-"""Implements `veil label`: labels of objects, without a manifest."""
+"""Implements `veil label`, which sets and removes labels without a manifest."""
 
 import click
 

@@ -13,7 +13,7 @@ TIMEOUT_S = 20.0
 
 
 class Redirects(urllib.request.HTTPRedirectHandler):
-    """Follows redirects to other web servers, but never from one that proves who it is to one that does not."""
+    """Follows redirects to other web servers, but never from https to http."""
 
     def redirect_request(
         self, req: urllib.request.Request, fp: IO[bytes], code: int, msg: str, headers: HTTPMessage, newurl: str

@@ -43,7 +43,7 @@ def load_manifests(paths: Sequence[str], *, recursive: bool = False, rules: bool
             hint = invalid.hint or hint
     if errors:
         raise ManifestInvalid(errors, hint=hint)
-    return sorted(objects, key=lambda one: APPLIED_KINDS.index(one.obj["kind"]))
+    return sorted(objects, key=lambda manifest: APPLIED_KINDS.index(manifest.obj["kind"]))
 
 
 def in_namespace(obj: "Obj", connection: NodeConnection, given: str) -> "Obj":
@@ -55,13 +55,13 @@ def in_namespace(obj: "Obj", connection: NodeConnection, given: str) -> "Obj":
 
     if not is_namespaced(obj["kind"]):
         return obj
-    own = obj["metadata"].get("namespace", "")
-    if own and given and own != given:
+    own_namespace = obj["metadata"].get("namespace", "")
+    if own_namespace and given and own_namespace != given:
         raise ConfigInvalid(
-            f"{obj['kind']} {obj['metadata']['name']} is in namespace {own}, not {given}",
+            f"{obj['kind']} {obj['metadata']['name']} is in namespace {own_namespace}, not {given}",
             hint="leave out -n, or change the manifest",
         )
-    return {**obj, "metadata": {**obj["metadata"], "namespace": own or connection.namespace(given)}}
+    return {**obj, "metadata": {**obj["metadata"], "namespace": own_namespace or connection.namespace(given)}}
 
 
 def with_effect(objects: "list[GivenObject]", connection: NodeConnection | None, namespace: str) -> "list[GivenObject]":
@@ -71,19 +71,24 @@ def with_effect(objects: "list[GivenObject]", connection: NodeConnection | None,
     """
     from veil.manifest.validation.roles import NO_TOKENS, is_for_accounts
 
-    kept, beside = [], [given.obj for given in objects]
-    for given in objects:
-        if is_for_accounts(given.obj, beside) and not (connection and _is_stored(given.obj, connection, namespace)):
-            print_warning(str(FieldError("kind", f"{given.obj['kind']} is left out: {NO_TOKENS}", given.file, given.line)))
-        elif connection and (why := _why_no_budget(given.obj, connection, namespace)):
-            print_warning(str(FieldError("kind", f"{given.obj['kind']} is left out: {why}", given.file, given.line)))
+    effective, all_objects = [], [manifest.obj for manifest in objects]
+    for manifest in objects:
+        if is_for_accounts(manifest.obj, all_objects) and not (connection and _is_stored(manifest.obj, connection, namespace)):
+            print_warning(
+                str(FieldError("kind", f"{manifest.obj['kind']} is left out: {NO_TOKENS}", manifest.file, manifest.line))
+            )
+        elif connection and (reason := _why_no_budget(manifest.obj, connection, namespace)):
+            print_warning(str(FieldError("kind", f"{manifest.obj['kind']} is left out: {reason}", manifest.file, manifest.line)))
         else:
-            kept.append(given)
-    return kept
+            effective.append(manifest)
+    return effective
 
 
 def _why_no_budget(obj: "Obj", connection: NodeConnection, namespace: str) -> str:
-    """Release 0.8.0 left all budgets out, so its nodes and the roles of its users know none."""
+    """Returns why the node would refuse this PodDisruptionBudget; empty if it would not, and for other kinds.
+
+    Release 0.8.0 left all budgets out, so its nodes and the roles of its users know none.
+    """
     from veil.client.kinds import DISRUPTION_BUDGETS
 
     if obj["kind"] != DISRUPTION_BUDGETS.kind:
@@ -106,22 +111,26 @@ def to_apply(objects: "list[GivenObject]", connection: NodeConnection | None, na
     from veil.manifest.fates.marks import Effect, mark_with
     from veil.manifest.fates.verdicts import rulings
 
-    ruled = rulings(objects)
-    if refusals := [refusal for ruling in ruled for refusal in ruling.refusals]:
+    all_rulings = rulings(objects)
+    if refusals := [refusal for ruling in all_rulings for refusal in ruling.refusals]:
         raise ManifestInvalid(refusals, hint="nothing was applied")
-    kept = []
-    for given, ruling in zip(objects, ruled, strict=True):
+    applicable = []
+    for manifest, ruling in zip(objects, all_rulings, strict=True):
         for warning in ruling.warnings:
             print_warning(str(warning))
-        if connection and (mark := mark_with(given.obj, Effect.CREATED_ONLY)) and _is_stored(given.obj, connection, namespace):
-            print_warning(f"{given.file}:{given.line}: the object exists and stays as it is, because it is marked {mark}")
+        if (
+            connection
+            and (mark := mark_with(manifest.obj, Effect.CREATED_ONLY))
+            and _is_stored(manifest.obj, connection, namespace)
+        ):
+            print_warning(f"{manifest.file}:{manifest.line}: the object exists and stays as it is, because it is marked {mark}")
         elif not ruling.is_left_out:
-            kept.append(given)
-    return kept
+            applicable.append(manifest)
+    return applicable
 
 
 def _is_stored(obj: "Obj", connection: NodeConnection, namespace: str) -> bool:
-    """False for a user who may not read the object, as an editor who applies a chart with roles."""
+    """True if the node has the object. False for a user who may not read it, such as an editor who applies a chart with roles."""
     from veil.client.kinds import of_object
 
     metadata = obj["metadata"]
@@ -175,8 +184,8 @@ def _files(path: Path, recursive: bool) -> list[Path]:
 
     if not path.is_dir():
         return [path]
-    found = path.rglob("*") if recursive else path.glob("*")
-    return sorted(file for file in found if file.suffix in SUFFIXES and file.is_file())
+    entries = path.rglob("*") if recursive else path.glob("*")
+    return sorted(file for file in entries if file.suffix in SUFFIXES and file.is_file())
 
 
 def _within_limit(stream: BinaryIO) -> bytes:
@@ -259,11 +268,11 @@ def _with_stored_draws(objects: "list[GivenObject]", connection: NodeConnection,
     from veil.gitops.build.random_values import with_stored_draws
     from veil.manifest.schemas import identity_of
 
-    drawn, live = {identity_of(given.obj): given for given in objects if given.random}, {}
+    with_random, live = {identity_of(manifest.obj): manifest for manifest in objects if manifest.random}, {}
     with connection.client() as client:
-        for identity, given in drawn.items():
+        for identity, manifest in with_random.items():
             live[identity] = (
-                client.find(of_object(given.obj), identity[2], given.obj["metadata"].get("namespace") or namespace) or {}
+                client.find(of_object(manifest.obj), identity[2], manifest.obj["metadata"].get("namespace") or namespace) or {}
             )
-    kept = with_stored_draws(drawn, live)
-    return [given._replace(obj=kept.get(identity_of(given.obj), given.obj)) for given in objects]
+    updated_objects = with_stored_draws(with_random, live)
+    return [manifest._replace(obj=updated_objects.get(identity_of(manifest.obj), manifest.obj)) for manifest in objects]

@@ -11,43 +11,44 @@ if TYPE_CHECKING:
 
 
 def mark(connection: NodeConnection, words: tuple[str, ...], field: str, *, done: str, overwrite: bool, namespace: str) -> None:
-    """Changes ``field`` of the metadata of all objects that ``words`` name, or of none. ``done`` is printed of each.
+    """Changes ``field`` of the metadata of all objects that ``words`` name, or of none. ``done`` is the verb that is printed for
+    each.
 
-    Raises ConfigInvalid for words that name no object or no change, Conflict for another value that is there.
+    Raises ConfigInvalid for words that name no object or no change, and Conflict if a key has another value already.
     """
     from veil.client.requests import patch
     from veil.errors import ConfigInvalid, Conflict
 
-    wanted, names = _changes_and_names(words)
-    if not wanted:
+    new_values, names = _changes_and_names(words)
+    if not new_values:
         raise ConfigInvalid(f"`{' '.join(words)}` names no change", hint="say KEY=VALUE, or KEY- to remove it")
-    found = names_of(names) if names else []
-    if not found or not all(name for _, name in found):
+    targets = names_of(names) if names else []
+    if not targets or not all(name for _, name in targets):
         raise ConfigInvalid(f"`{' '.join(words)}` names no object", hint="for example `workload/hello tier=front`")
     where = connection.namespace(namespace)
     with connection.client() as client:
-        there: list[Obj] = [client.get(resource, name, where)["metadata"].get(field) or {} for resource, name in found]
-        for (resource, name), marks in zip(found, there, strict=True):
-            for key, value in wanted.items():
+        present_marks: list[Obj] = [client.get(resource, name, where)["metadata"].get(field) or {} for resource, name in targets]
+        for (resource, name), marks in zip(targets, present_marks, strict=True):
+            for key, value in new_values.items():
                 if not overwrite and value is not None and marks.get(key, value) != value:
                     raise Conflict(f"{resource.singular}/{name} has {key}={marks[key]}", hint="--overwrite replaces it")
-        for (resource, name), marks in zip(found, there, strict=True):
-            change = {key: value for key, value in wanted.items() if marks.get(key) != value}
+        for (resource, name), marks in zip(targets, present_marks, strict=True):
+            change = {key: value for key, value in new_values.items() if marks.get(key) != value}
             if change:
                 client.send(patch(resource, name, {"metadata": {field: change}}, where))
             click.echo(f"{resource.singular}/{name} {done if change else 'unchanged'}")
 
 
 def _changes_and_names(words: tuple[str, ...]) -> tuple[dict[str, str | None], tuple[str, ...]]:
-    """Returns what each key is to be (None: nothing any more), and the words that name objects."""
-    wanted: dict[str, str | None] = {}
+    """Returns each key's new value (None removes the key), and the words that name objects."""
+    new_values: dict[str, str | None] = {}
     names = []
     for word in words:
         key, equals, value = word.partition("=")
         if equals:
-            wanted[key] = value
+            new_values[key] = value
         elif word.endswith("-"):
-            wanted[word[:-1]] = None
+            new_values[word[:-1]] = None
         else:
             names.append(word)
-    return wanted, tuple(names)
+    return new_values, tuple(names)

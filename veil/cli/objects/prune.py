@@ -1,4 +1,4 @@
-"""Finds what `veil apply --prune` removes: objects that it applied before, and that the manifests do not have any more."""
+"""Finds what `veil apply --prune` removes: objects that it applied before, and that the manifests lack."""
 
 from collections.abc import Iterable, Iterator
 
@@ -13,24 +13,28 @@ SEARCHED = tuple(resource for resource in _WRITTEN if resource.namespaced)
 
 
 def left_over(client: BlockingClient, applied: Iterable[Obj], *, labels: str, manager: str) -> Iterator[tuple[Resource, Obj]]:
-    """Yields what ``manager`` applied in the namespaces of ``applied`` and has these ``labels``, dependants first.
+    """Yields the objects with these ``labels`` that ``manager`` applied earlier and that ``applied`` lacks, dependants first.
 
-    Only ``labels`` select ClusterRoles and their bindings, which are in no namespace.
+    It searches the namespaces of ``applied``. ClusterRoles and their bindings are in no namespace, so only ``labels`` select
+    them.
     """
-    described = set(map(identity_of, applied))
-    namespaces = sorted({place for _, place, _ in described if place})
-    for namespace in [*namespaces, ""] if labels and described else namespaces:
+    identities = set(map(identity_of, applied))
+    namespaces = sorted({object_namespace for _, object_namespace, _ in identities if object_namespace})
+    for namespace in [*namespaces, ""] if labels and identities else namespaces:
         for resource in (*SEARCHED, *reversed(ROLES)):
             if resource.namespaced != bool(namespace):
                 continue
             for obj in _listed(client, resource, namespace, labels):
                 managers = {entry["manager"] for entry in obj["metadata"].get("managedFields") or ()}
-                if manager in managers and identity_of(obj) not in described:
+                if manager in managers and identity_of(obj) not in identities:
                     yield resource, obj
 
 
 def _listed(client: BlockingClient, resource: Resource, namespace: str, labels: str) -> list[Obj]:
-    """A node of an earlier release has no objects of a kind that it does not serve. An editor has applied no roles."""
+    """Returns the objects of a kind; none if an older node lacks the kind, or if the user may not list roles or budgets.
+
+    Such a user, an editor for example, has applied none.
+    """
     try:
         return list(client.list(resource, namespace, labels=labels)["items"])
     except NotFound:

@@ -23,7 +23,10 @@ _HEADINGS = {"chain": "on the chain, for ever", "members": "for all members"}
 def print_public(
     connection: NodeConnection, given: "list[GivenObject]", namespace: str, *, manager: str, force: bool, output: str | None
 ) -> None:
-    """Changes nothing. Namespaces go first, because their objects' names depend on them."""
+    """Prints what other organisations could read of each object, and changes nothing.
+
+    Namespaces go first, because their objects' names depend on them.
+    """
     from veil.client import requests
     from veil.client.kinds import of_object
 
@@ -38,15 +41,15 @@ def print_public(
             answer = client.send(replace(call, query=query))
         if answer["kind"] != "PublicView":
             raise Refused("this node cannot show what is public", hint="update it to 0.9.0 or later")
-        own, *derived = answer["items"]
+        own_view, *derived_views = answer["items"]
         if obj["kind"] == "Namespace":
-            names[metadata["name"]] = own["members"].get("names", "Public")
-        return [own | {"kind": manifest.written_as or own["kind"]}, *derived]
+            names[metadata["name"]] = own_view["members"].get("names", "Public")
+        return [own_view | {"kind": manifest.written_as or own_view["kind"]}, *derived_views]
 
-    placed = [manifest._replace(obj=in_namespace(manifest.obj, connection, namespace)) for manifest in given]
-    groups = [[*filter(_is_namespace, placed)], [manifest for manifest in placed if not _is_namespace(manifest)]]
+    manifests = [manifest._replace(obj=in_namespace(manifest.obj, connection, namespace)) for manifest in given]
+    groups = [[*filter(_is_namespace, manifests)], [manifest for manifest in manifests if not _is_namespace(manifest)]]
     action: BatchAction[GivenObject] = BatchAction(
-        "checking", "checked", lambda one: f"{one.obj['kind']} {one.obj['metadata']['name']}"
+        "checking", "checked", lambda manifest: f"{manifest.obj['kind']} {manifest.obj['metadata']['name']}"
     )
     run_batch(connection, groups, ask, items.extend, action, needed=_is_namespace)
     if output:

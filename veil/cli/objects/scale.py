@@ -1,4 +1,4 @@
-"""Implements `veil scale`: another number of replicas, and nothing else."""
+"""Implements `veil scale`, which changes only the number of replicas."""
 
 import click
 
@@ -24,12 +24,12 @@ def scale(connection: NodeConnection, words: tuple[str, ...], replicas: int, nam
     from veil.client.kinds import WORKLOADS
     from veil.errors import ConfigInvalid
 
-    found = names_of(words)
-    if any(resource.kind not in ("Workload", "Deployment", "StatefulSet") or not name for resource, name in found):
+    targets = names_of(words)
+    if any(resource.kind not in ("Workload", "Deployment", "StatefulSet") or not name for resource, name in targets):
         raise ConfigInvalid(
             f"{' '.join(words)} names no workload that you can scale", hint="for example `veil scale workload/hello --replicas 3`"
         )
     with connection.client() as client:
-        for _, name in found:
+        for _, name in targets:
             client.patch(WORKLOADS, name, {"spec": {"replicas": replicas}}, connection.namespace(namespace))
             click.echo(f"{WORKLOADS.singular}/{name} scaled")

@@ -66,11 +66,11 @@ def wait(connection: NodeConnection, words: tuple[str, ...], goal: str, timeout:
 def _await_deletion(client: "BlockingClient", resource: "Resource", where: str, name: str, left_s: float) -> None:
     from veil.errors import DeadlineExceeded
 
-    listed = client.list(resource, where, fields=f"metadata.name={name}")
-    if not listed["items"]:
+    listing = client.list(resource, where, fields=f"metadata.name={name}")
+    if not listing["items"]:
         return
     try:
-        since = listed["metadata"]["resourceVersion"]
+        since = listing["metadata"]["resourceVersion"]
         for change in client.watch(resource, where, since=since, fields=f"metadata.name={name}", timeout_s=left_s):
             if change.type == "DELETED":
                 return
@@ -95,16 +95,16 @@ def _await_value(
             if change.type != "DELETED" and _has(last, template, value):
                 return
     except DeadlineExceeded as error:
-        found = rendered(template, last)
+        actual = rendered(template, last)
         raise DeadlineExceeded(
-            f"{resource.kind} {name}: {template} is {found or 'not there'}",
+            f"{resource.kind} {name}: {template} is {actual or 'not there'}",
             hint=f"`veil describe {resource.kind.lower()}/{name}`",
         ) from error
 
 
 def _has(obj: dict[str, Any], template: str, value: str | None) -> bool:
-    found = rendered(template, obj)
-    return bool(found) if value is None else found == value
+    actual = rendered(template, obj)
+    return bool(actual) if value is None else actual == value
 
 
 def _await_condition(
@@ -132,7 +132,9 @@ def _await_condition(
 
 
 def _condition(obj: dict[str, Any], name: str) -> StatusCondition:
-    return next((one for one in conditions_of(obj) if one.get("type", "").lower() == name.lower()), StatusCondition())
+    return next(
+        (condition for condition in conditions_of(obj) if condition.get("type", "").lower() == name.lower()), StatusCondition()
+    )
 
 
 def _is_as_wanted(obj: dict[str, Any], wanted: tuple[str, str]) -> bool:

@@ -68,12 +68,12 @@ optional_directory_option = click.option(
 
 
 def keystore_option(function: F) -> F:
-    text = "the signing key: a keystore, a key file or URL#ADDRESS (default: VEIL_OPERATOR_KEYSTORE, DIR/operator.key)"
-    return click.option("--keystore", type=KEYSTORE, help=text)(print_call_option(function))
+    help_text = "the signing key: a keystore, a key file or URL#ADDRESS (default: VEIL_OPERATOR_KEYSTORE, DIR/operator.key)"
+    return click.option("--keystore", type=KEYSTORE, help=help_text)(print_call_option(function))
 
 
 PRINT_CALL, CALL_FROM = "veil.print_call", "veil.call_from"
-"""A command's context has the two options under these keys: :func:`registry` does what they say, for every command."""
+"""A command's context has ``--print-call`` and ``--from`` under these keys. :func:`registry` obeys them for every command."""
 
 
 def print_call_option(function: F) -> F:
@@ -90,7 +90,7 @@ def print_call_option(function: F) -> F:
 
 
 def prints_call() -> bool:
-    """True if the command that runs is to print its call."""
+    """True if the running command has ``--print-call``."""
     context = click.get_current_context(silent=True)
     return context is not None and bool(context.meta.get(PRINT_CALL))
 
@@ -126,7 +126,7 @@ execute_option = click.option("--execute", is_flag=True, help="carry out the sch
 
 
 def change_fields(operation: "Operation | None", executed: bool) -> dict[str, str]:
-    """Returns how far a change is that may have to go through a timelock."""
+    """Returns the state of a change that may have to go through a timelock: Done, or Scheduled with its details."""
     if operation is None or executed:
         return {"state": "Done"}
     ready = rfc3339(operation.ready_at_s)
@@ -134,7 +134,7 @@ def change_fields(operation: "Operation | None", executed: bool) -> dict[str, st
 
 
 def show_change(fields: dict[str, Any], output: str) -> None:
-    """Prints how far a change is, and what is to be done after the delay."""
+    """Prints the state of a change, and what to do after the delay."""
     if output == "json":
         click.echo(json.dumps(fields, indent=2))
         return
@@ -159,13 +159,13 @@ def signer_of(keystore: Path | str | None, passphrase_file: Path | None, *, defa
     from veil.chain.transactions.keystore import RAW_KEY, open_signer, signer_of_environment
     from veil.errors import ConfigInvalid
 
-    if not keystore and (found := signer_of_environment()) is not None:
-        return found
-    if not (where := keystore or default):
+    if not keystore and (signer := signer_of_environment()) is not None:
+        return signer
+    if not (key_location := keystore or default):
         raise ConfigInvalid(
             "there is no key to sign with", hint=f"name a key with --keystore, or set {RAW_KEY} (development only)"
         )
-    return open_signer(where, passphrase_file=passphrase_file, ask=_ask_passphrase)
+    return open_signer(key_location, passphrase_file=passphrase_file, ask=_ask_passphrase)
 
 
 def _ask_passphrase(question: str) -> str:
@@ -211,7 +211,7 @@ async def registry(directory: Path, keystore: Path | str | None) -> "AsyncIterat
 
 @asynccontextmanager
 async def _voting(chain: "RegistryChain") -> AsyncIterator[None]:
-    """Makes votes of the calls that need a council. A vote that lacks a majority is printed, and ends the command."""
+    """Turns calls that need the council into votes. A vote that lacks a majority is printed, and ends the command."""
     from veil.chain.organisations.records import read_organisations
     from veil.chain.organisations.voting import VotesMissing, vote_instead
 

@@ -1,7 +1,7 @@
 """Implements `veil audit`, which checks a placement: leaf, signatures, digests, decision; on a committee member the evaluation.
 
-The node does the checking, because it has the chain, the keys and (as a member) the telemetry; ask a node that you trust, best
-one of the round's committee.
+The node does the checking, because it has the chain, the keys and (as a member) the telemetry.
+Ask a node that you trust, ideally a member of the round's committee.
 """
 
 import re
@@ -99,9 +99,9 @@ def _placement(client: "BlockingClient", target: str, namespace: str) -> tuple[s
     placement = status.get("placement")
     if not placement:
         raise NotFound(f"instance {name} has no placement yet", hint=f"`veil why {name}` says what it waits for")
-    listed = client.list(PLACEMENTS, labels=f"veil.dev/shard={placement['shard']}")["items"]
-    known = [item["metadata"]["name"] for item in listed if item["spec"].get("leaf") == placement["leaf"]]
-    return (str(known[0]), {}) if known else (f"{placement['shard']}-{placement['sequence']}", {"leaf": placement["leaf"]})
+    placements = client.list(PLACEMENTS, labels=f"veil.dev/shard={placement['shard']}")["items"]
+    names = [item["metadata"]["name"] for item in placements if item["spec"].get("leaf") == placement["leaf"]]
+    return (str(names[0]), {}) if names else (f"{placement['shard']}-{placement['sequence']}", {"leaf": placement["leaf"]})
 
 
 def _report(answer: dict[str, Any]) -> Iterator[str]:

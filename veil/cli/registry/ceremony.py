@@ -34,7 +34,7 @@ TIMEOUT = "30m"
 """The default of --timeout (:data:`veil.ceremony.joint.ports.PATIENCE_S`)."""
 
 TIMEOUT_MAX_S = 86_400
-"""Well below the silence after which the node deletes a ceremony's messages."""
+"""The longest --timeout. It is well below the silence after which the node deletes a ceremony's messages."""
 
 
 def _required(context: click.Context, option: click.Parameter, value: Path | None) -> Path | None:
@@ -160,7 +160,7 @@ def ceremony(
 
 
 def _check_joint(plan: "KeyPlan", dealers: int, timeout: str) -> float:
-    """Returns the time-out in seconds. Raises ConfigInvalid for what no joint ceremony can be."""
+    """Returns the time-out in seconds. Raises ConfigInvalid for options that a joint ceremony does not support."""
     if not DEALERS_MIN <= dealers <= DEALERS_MAX:
         raise ConfigInvalid(
             f"a joint ceremony has {DEALERS_MIN} to {DEALERS_MAX} dealers, and --dealer names {dealers}",
@@ -198,15 +198,15 @@ def _plan(plan_file: Path | None, threshold: int | None, parameters: str | None,
     from veil.ceremony.keyplan import KeyPlan, read_plan
     from veil.manifest.bundled import look_up_plan
 
-    given = {name: value for name, value in (("threshold", threshold), ("parameters", parameters), ("mode", mode)) if value}
+    overrides = {name: value for name, value in (("threshold", threshold), ("parameters", parameters), ("mode", mode)) if value}
     if plan_file is not None:
         plan = read_plan(look_up_plan(plan_file.expanduser()))
-        return replace(plan, **given, members=None if "threshold" in given else plan.members)  # type: ignore[arg-type]
+        return replace(plan, **overrides, members=None if "threshold" in overrides else plan.members)  # type: ignore[arg-type]
     if mode == "designated":
-        given.setdefault("threshold", 1)
-    if "threshold" not in given:
+        overrides.setdefault("threshold", 1)
+    if "threshold" not in overrides:
         raise ConfigInvalid("how many members decrypt?", hint="give --threshold, or a plan with --config")
-    return KeyPlan(**given)  # type: ignore[arg-type]
+    return KeyPlan(**overrides)  # type: ignore[arg-type]
 
 
 async def _ceremony(
@@ -226,15 +226,15 @@ async def _ceremony(
         check_committee_has_circuits(directory, projection.members(), committee.peers)
         epoch = next_number(projection, number)
         plan = plan.for_committee(len(committee.peers)).for_cluster(least_version_in(projection.policy()))
-        where = out or Path.cwd() / f"epoch-{epoch}"
-        check_empty(where)
+        out_directory = out or Path.cwd() / f"epoch-{epoch}"
+        check_empty(out_directory)
         steps.note(f"note: {ONE_DEALER}")
-        dealt = await hold(plan, committee, epoch, directory=where, progress=steps)
+        dealt = await hold(plan, committee, epoch, directory=out_directory, progress=steps)
         consent_as_dealer(dealt.epoch, projection, directory)
-    return dealt, where
+    return dealt, out_directory
 
 
-def _show_dealt(dealt: "Dealt", where: Path, output: str) -> None:
+def _show_dealt(dealt: "Dealt", out_directory: Path, output: str) -> None:
     from veil.ceremony.committee import how_to_get_keys, lacking_keys
     from veil.identity import peer_id_text
     from veil.types import Epoch
@@ -254,7 +254,7 @@ def _show_dealt(dealt: "Dealt", where: Path, output: str) -> None:
         "abstaining": abstaining,
         "withoutOneTimeKey": [peer_id_text(peer) for peer in dealt.without_key],
         "sizeBytes": dealt.size_bytes,
-        "directory": str(where),
+        "directory": str(out_directory),
     }
     if output == "json":
         click.echo(json.dumps(fields, indent=2))
@@ -263,5 +263,5 @@ def _show_dealt(dealt: "Dealt", where: Path, output: str) -> None:
     warn_of_open_marks(fields)
     for peer in abstaining:
         click.echo(f"warning: {peer} computes other bytes: it will abstain until it runs Veil 0.9.0 or later", err=True)
-    click.echo(f"publish it with `veil key publish {where} --dir …`, on the machine of a node", err=True)
+    click.echo(f"publish it with `veil key publish {out_directory} --dir …`, on the machine of a node", err=True)
     click.echo(f"then each member's operator that was no dealer runs `veil key consent {dealt.digest.hex()}`", err=True)

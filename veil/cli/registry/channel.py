@@ -1,4 +1,4 @@
-"""Implements `veil registry channel`: the contract of a state channel, for clusters that stay on Ethereum itself."""
+"""Implements `veil registry channel`, which deploys a state channel's contract, for clusters that stay on Ethereum itself."""
 
 import asyncio
 import json

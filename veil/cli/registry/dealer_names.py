@@ -16,7 +16,7 @@ def chosen_dealers(words: Sequence[str], members: Mapping[PeerId, NodeRow], own:
         row = _member(word, members)
         if row.peer in dealers:
             raise ConfigInvalid(f"--dealer names {row.name} twice", hint="name each dealer once")
-        if other := next((one for one in dealers.values() if one.organisation == row.organisation), None):
+        if other := next((dealer for dealer in dealers.values() if dealer.organisation == row.organisation), None):
             raise ConfigInvalid(
                 f"the dealers {other.name} and {row.name} belong to one organisation, {row.organisation}",
                 hint="name one node of each organisation: the dealers together know the whole key",
@@ -31,13 +31,16 @@ def chosen_dealers(words: Sequence[str], members: Mapping[PeerId, NodeRow], own:
 
 
 def _member(word: str, members: Mapping[PeerId, NodeRow]) -> NodeRow:
-    """A peer ID never counts as a name, because a node could call itself by another node's."""
-    found = next((row for row in members.values() if row.name == word), None)
+    """Returns the member that ``word`` names. Raises ConfigInvalid.
+
+    A peer ID never counts as a name, because a node could take another node's ID as its name.
+    """
+    member = next((row for row in members.values() if row.name == word), None)
     with suppress(VeilError, ValueError):
-        found = members.get(parse_peer_id(word))
-    if found is None:
+        member = members.get(parse_peer_id(word))
+    if member is None:
         raise ConfigInvalid(
             f"--dealer {word}: the registry has no Active or Cordoned node with this name or peer ID",
             hint="`veil get nodes` lists the nodes",
         )
-    return found
+    return member

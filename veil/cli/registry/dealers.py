@@ -29,7 +29,8 @@ def check_all_read_joint(directory: Path, members: Mapping[PeerId, "NodeRow"], *
 def too_old_for_twins(directory: Path, projection: "Projection") -> list[str]:
     """Names the members that cannot read an epoch of twins, or whose version is unknown. Raises NodeUnavailable.
 
-    None counts once the least version has twins: a cheat could report an old version to get the chance that runs leave it.
+    The list is empty once the least version has twins. Otherwise a cheat could report an old version to force a ceremony with
+    runs, in which cheating has a chance.
     """
     from veil.wire.policy import least_version_in
 
@@ -47,8 +48,8 @@ def check_usable(epoch: "KeyEpoch", projection: "Projection", directory: Path, *
 
     check_dealers(projection.cluster, epoch)
     if isinstance(epoch, TwinKeyEpoch):
-        what = "an epoch of twin dealers"
-        sealed_marks.check_all_run(compatibility.TWIN_EPOCHS, what, directory, projection.members(), otherwise=otherwise)
+        epoch_kind = "an epoch of twin dealers"
+        sealed_marks.check_all_run(compatibility.TWIN_EPOCHS, epoch_kind, directory, projection.members(), otherwise=otherwise)
     elif dealers_of(epoch):
         check_all_read_joint(directory, projection.members(), otherwise=otherwise)
     elif epoch.seals_marks:

@@ -1,7 +1,7 @@
-"""Implements `veil dispute`: accusing a node over what is in the placement log or was anchored, and what became of it.
+"""Implements `veil dispute`, which accuses a node over an entry of the placement log or an anchored note, and follows it up.
 
-No contract can judge a decision on ciphertexts: an arbiter reads the evidence and decides. `veil audit` says first whether
-there is anything to accuse anybody of.
+No contract can judge a decision on ciphertexts: an arbiter reads the evidence and decides. Run `veil audit` first, to see whether
+there is a reason to accuse a node.
 """
 
 import asyncio
@@ -93,13 +93,13 @@ async def _open(
     blobs = BlobStore(directory / "blobs")
     async with registry_read(directory, keystore) as (chain, projection):
         bond = await chain.dispute_bond() if bond_wei is None else bond_wei
-        about: dict[str, Any] = {"accused": accused, "evidence": blobs.put(evidence), "bond_wei": bond}
+        accusation: dict[str, Any] = {"accused": accused, "evidence": blobs.put(evidence), "bond_wei": bond}
         if note is not None:
-            return await _fields(chain, await chain.dispute_deployment(note, **about))
+            return await _fields(chain, await chain.dispute_deployment(note, **accusation))
         if APPEND.fullmatch(placement) is not None:
-            return await _fields(chain, await chain.dispute_append(*_append(placement, accused, projection), **about))
+            return await _fields(chain, await chain.dispute_append(*_append(placement, accused, projection), **accusation))
         shard, sequence, leaf, proof = _leaf(placement, projection, blobs)
-        return await _fields(chain, await chain.dispute_placement(shard, sequence, leaf, proof, **about))
+        return await _fields(chain, await chain.dispute_placement(shard, sequence, leaf, proof, **accusation))
 
 
 def _append(placement: str, accused: "PeerId", projection: "Projection") -> "tuple[Shard, int]":
@@ -115,12 +115,13 @@ def _append(placement: str, accused: "PeerId", projection: "Projection") -> "tup
     row = projection.log_at(shard, sequence)
     if row is None:
         raise NotFound(f"there is no append {placement} in the placement log", hint="see `veil get placements`")
-    theirs = [node.peer for node in projection.nodes() if node.operator == row.sender]
-    if accused not in theirs:
-        named = (
-            ", ".join(peer_id_text(peer) for peer in theirs) or "that account operates no node now, so there is no node to accuse"
+    sender_peers = [node.peer for node in projection.nodes() if node.operator == row.sender]
+    if accused not in sender_peers:
+        hint = (
+            ", ".join(peer_id_text(peer) for peer in sender_peers)
+            or "that account operates no node now, so there is no node to accuse"
         )
-        raise ConfigInvalid(f"append {placement} was sent by {row.sender}, who does not operate the accused", hint=named)
+        raise ConfigInvalid(f"append {placement} was sent by {row.sender}, who does not operate the accused", hint=hint)
     return Shard(shard), sequence
 
 
@@ -132,9 +133,9 @@ def _leaf(placement: str, projection: "Projection", blobs: Any) -> Any:
     from veil.wire.merkle import proof_of
     from veil.wire.placement.rounds import LeafBatch
 
-    found = LEAF.fullmatch(placement)
-    assert found is not None
-    shard, sequence, index = map(int, found.groups())
+    match = LEAF.fullmatch(placement)
+    assert match is not None
+    shard, sequence, index = map(int, match.groups())
     row = projection.log_at(shard, sequence)
     if row is None or index >= row.count:
         raise NotFound(f"there is no leaf {placement} in the placement log", hint="see `veil get placements`")
@@ -161,15 +162,19 @@ def list_(every: bool, output: str, directory: Path) -> None:
 
         async with registry(directory, None) as chain:
             disputes = await read_disputes(chain)
-            return [await _fields(chain, one) for one, status in disputes.items() if every or status is DisputeStatus.OPEN]
+            return [
+                await _fields(chain, dispute_id)
+                for dispute_id, status in disputes.items()
+                if every or status is DisputeStatus.OPEN
+            ]
 
-    found = asyncio.run(read())
+    entries = asyncio.run(read())
     if output == "json":
-        click.echo(json.dumps(found, indent=2))
+        click.echo(json.dumps(entries, indent=2))
         return
-    if not found:
+    if not entries:
         click.echo("no disputes" if every else "no open disputes", err=True)
-    for fields in found:
+    for fields in entries:
         click.echo(f"{fields['dispute']}  {fields['status']:<9} {fields['accused']}  until {fields['decideBefore']}")
 
 
@@ -260,36 +265,38 @@ def lapse(which: "Digest", output: str, keystore: "Path | str | None", directory
     _show(asyncio.run(act()), output)
 
 
-async def _fields(chain: "RegistryChain", which: "Digest") -> dict[str, Any]:
+async def _fields(chain: "RegistryChain", dispute_id: "Digest") -> dict[str, Any]:
     """Returns what the registry has of a dispute. Raises NotFound."""
     from veil.chain.records import DisputeStatus
     from veil.errors import NotFound
     from veil.identity import peer_id_text
 
-    found = await chain.get_dispute(which)
-    if found.status is DisputeStatus.NONE:
-        raise NotFound(f"there is no dispute {which.hex()}", hint="see `veil dispute list --all`")
+    record = await chain.get_dispute(dispute_id)
+    if record.status is DisputeStatus.NONE:
+        raise NotFound(f"there is no dispute {dispute_id.hex()}", hint="see `veil dispute list --all`")
     return {
-        "dispute": which.hex(),
-        "status": found.status.value,
-        "accused": peer_id_text(found.accused),
-        "by": found.by,
-        "bondEther": ether(found.bond_wei),
-        "decideBefore": rfc3339(found.deadline_s),
-        "stakeEther": ether((await chain.stake_of(found.accused)).amount_wei),
+        "dispute": dispute_id.hex(),
+        "status": record.status.value,
+        "accused": peer_id_text(record.accused),
+        "by": record.by,
+        "bondEther": ether(record.bond_wei),
+        "decideBefore": rfc3339(record.deadline_s),
+        "stakeEther": ether((await chain.stake_of(record.accused)).amount_wei),
     }
 
 
-async def _with_evidence(chain: "RegistryChain", which: "Digest") -> dict[str, Any]:
+async def _with_evidence(chain: "RegistryChain", dispute_id: "Digest") -> dict[str, Any]:
     from veil.chain.governance.disputes import read_evidence
 
-    fields = await _fields(chain, which)
-    return fields | {"evidence": [{"digest": one.evidence.hex(), "by": one.by} for one in await read_evidence(chain, which)]}
+    fields = await _fields(chain, dispute_id)
+    return fields | {
+        "evidence": [{"digest": entry.evidence.hex(), "by": entry.by} for entry in await read_evidence(chain, dispute_id)]
+    }
 
 
 def _show(fields: dict[str, Any], output: str) -> None:
     if output == "json":
         click.echo(json.dumps(fields, indent=2))
         return
-    evidence = [f"{one['digest']} by {one['by']}" for one in fields.get("evidence", ())]
+    evidence = [f"{entry['digest']} by {entry['by']}" for entry in fields.get("evidence", ())]
     print_fields(fields | {"evidence": evidence} if evidence else fields)

@@ -24,7 +24,7 @@ def epoch_fields(epoch: "KeyEpoch") -> dict[str, Any]:
         "threshold": epoch.threshold,
         "committee": [peer_id_text(PeerId(peer)) for peer in epoch.committee],
         "circuits": [circuit.name for circuit in epoch.circuits],
-        "class": [known.hex()[:12] for known in epoch.classes],
+        "class": [class_digest.hex()[:12] for class_digest in epoch.classes],
         "maxDecryptions": epoch.max_decryptions,
         "floodingBits": epoch.flooding_bits,
     }

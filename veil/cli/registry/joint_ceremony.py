@@ -1,4 +1,4 @@
-"""Runs one dealer of a joint ceremony: it checks what can be refused, and connects the protocol with node and chain.
+"""Runs one dealer of a joint ceremony: it checks the preconditions, and connects the protocol to the node and the chain.
 
 The command imports this module only for a joint ceremony.
 """

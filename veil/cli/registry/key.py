@@ -1,4 +1,4 @@
-"""Implements `veil key`: node keys, entries for a committee, and the life of key epochs on the chain."""
+"""Implements `veil key`: node keys, entries for a committee file, and publishing, activating and retiring key epochs."""
 
 import asyncio
 import hashlib
@@ -142,13 +142,13 @@ async def _classes(parameters: str | None, number: int | None, directory: Path, 
     from veil.fhe.evaluation import installed
     from veil.identity import Identity
 
-    wanted: Parameters = "flooded" if parameters == "flooded" else "plain" if parameters else DEFAULT_PARAMETERS
+    parameter_set: Parameters = "flooded" if parameters == "flooded" else "plain" if parameters else DEFAULT_PARAMETERS
     steps = Steps()
     identity = Identity.load(directory / "peer.key")
     async with registry_read(directory, None) as (chain, projection):
         cluster, epoch, keys = chain.cluster, next_number(projection, number), SealingKeys(directory)
     installed.check()
-    report = sign_report(identity, cluster, wanted, (epoch, keys.make(epoch)) if with_key else None)
+    report = sign_report(identity, cluster, parameter_set, (epoch, keys.make(epoch)) if with_key else None)
     if with_key:
         steps.note(f"one-time key for epoch {epoch} in {keys.path(epoch)}: the node deletes it once it has its share")
     click.echo(entry(identity.peer_id, report), nl=False)
@@ -206,22 +206,24 @@ def activate(epoch: int, force: bool, keystore: Path | None, directory: Path) ->
         from veil.types import Epoch
 
         async with registry_read(directory, keystore) as (chain, projection):
-            found = epoch_admin.state_of(projection, epoch)
-            here = fetched_epoch(directory, found.digest)
-            if found.state == "Prepared" and not force:
-                _check_successor(here, projection, directory)
-            threshold = here.threshold if here is not None else 0
+            epoch_state = epoch_admin.state_of(projection, epoch)
+            epoch_here = fetched_epoch(directory, epoch_state.digest)
+            if epoch_state.state == "Prepared" and not force:
+                _check_successor(epoch_here, projection, directory)
+            threshold = epoch_here.threshold if epoch_here is not None else 0
             retired = await epoch_admin.activate(chain, projection, Epoch(epoch), threshold=threshold, force=force)
-        for one in retired:
-            click.echo(f"epoch {one} retired")
+        for number in retired:
+            click.echo(f"epoch {number} retired")
         click.echo(f"epoch {epoch} active")
 
     asyncio.run(act())
 
 
 def _check_successor(epoch: "KeyEpoch | None", projection: "Projection", directory: Path) -> None:
-    """Raises Conflict if the node in ``directory`` has not accepted the epoch that is about to take over, or if a member is too
-    old for it: it may have joined since the epoch was published. None is an epoch that the node has not fetched."""
+    """Raises Conflict if the node in ``directory`` has not accepted the next epoch, or if a member is too old for it.
+
+    Such a member may have joined since the epoch was published. ``epoch`` is None if the node has not fetched it.
+    """
     if epoch is not None:
         check_accepted(epoch, directory)
         check_usable(epoch, projection, directory, otherwise=OR_FORCE)
@@ -266,19 +268,19 @@ def list_(connection: NodeConnection, output: str, directory: Path | None) -> No
         from veil.ceremony.epoch_admin import states
 
         async with registry_read(directory, None) as (_, projection):
-            return [_state_fields(one) for one in states(projection)]
+            return [_state_fields(state) for state in states(projection)]
 
-    found = _epochs_of_node(connection) if directory is None else asyncio.run(read(directory))
+    epochs = _epochs_of_node(connection) if directory is None else asyncio.run(read(directory))
     if output == "json":
-        click.echo(json.dumps(found, indent=2))
-    elif not found:
+        click.echo(json.dumps(epochs, indent=2))
+    elif not epochs:
         click.echo("no key epochs", err=True)
     elif directory is None:
-        click.echo("\n".join(columns(("EPOCH", "STATE"), [(one["epoch"], one["state"]) for one in found])))
+        click.echo("\n".join(columns(("EPOCH", "STATE"), [(row["epoch"], row["state"]) for row in epochs])))
     else:
         rows = [
-            (one["epoch"], one["state"], f"{one['demands']}/{one['workloads']}", one["sharesTaken"], one["digest"][:16])
-            for one in found
+            (row["epoch"], row["state"], f"{row['demands']}/{row['workloads']}", row["sharesTaken"], row["digest"][:16])
+            for row in epochs
         ]
         click.echo("\n".join(columns(("EPOCH", "STATE", "DEMAND", "SHARES", "DIGEST"), rows)))
 
@@ -289,7 +291,7 @@ def _epochs_of_node(connection: NodeConnection) -> list[dict[str, Any]]:
 
     with connection.client() as client:
         items = client.list(KEYEPOCHS)["items"]
-    phases = sorted((one["spec"]["epoch"], one["status"]["phase"]) for one in items)
+    phases = sorted((item["spec"]["epoch"], item["status"]["phase"]) for item in items)
     return [{"epoch": epoch, "state": "Prepared" if phase in ("Next", "Later") else phase} for epoch, phase in phases]
 
 
@@ -310,18 +312,18 @@ def show(epoch: int | None, output: str, directory: Path) -> None:
         from veil.wire.dealers import check_dealers
 
         async with registry_read(directory, None) as (chain, projection):
-            found, members = state_of(projection, epoch or _active_epoch(projection)), projection.members()
-            epoch_here = fetched_epoch(directory, found.digest)
-            promised = _promised(epoch_here, projection, directory) if epoch_here is not None else {}
+            epoch_state, members = state_of(projection, epoch or _active_epoch(projection)), projection.members()
+            epoch_here = fetched_epoch(directory, epoch_state.digest)
+            guarantees = _guarantee_fields(epoch_here, projection, directory) if epoch_here is not None else {}
         if epoch_here is None:
             click.echo("warning: this node has not fetched the epoch yet: only what the chain says is shown", err=True)
-            return _state_fields(found)
+            return _state_fields(epoch_state)
         check_dealers(chain.cluster, epoch_here)
-        shown = _state_fields(found) | epoch_fields(epoch_here) | promised
+        all_fields = _state_fields(epoch_state) | epoch_fields(epoch_here) | guarantees
         if doubt := doubted_trust(epoch_here, members):
             click.echo(f"warning: {doubt}", err=True)
-            shown["trust"] = doubt
-        return shown
+            all_fields["trust"] = doubt
+        return all_fields
 
     fields = asyncio.run(read())
     if output == "json":
@@ -333,7 +335,7 @@ def show(epoch: int | None, output: str, directory: Path) -> None:
 
 
 def _active_epoch(projection: "Projection") -> int:
-    """Raises NotFound."""
+    """Returns the number of the active epoch. Raises NotFound."""
     from veil.errors import NotFound
 
     if (row := projection.active_epoch()) is None:
@@ -341,8 +343,11 @@ def _active_epoch(projection: "Projection") -> int:
     return row.epoch
 
 
-def _promised(epoch: "KeyEpoch", projection: "Projection", directory: Path) -> dict[str, int]:
-    """Leaves the decisions out while the node lacks the epoch's encoding, which it fetches only for an accepted epoch."""
+def _guarantee_fields(epoch: "KeyEpoch", projection: "Projection", directory: Path) -> dict[str, int]:
+    """Returns how many organisations can decrypt in ``epoch``, and how many decisions it allows and has left.
+
+    It leaves the decisions out while the node lacks the epoch's encoding, which it fetches only for an accepted epoch.
+    """
     from veil.fhe.encoding import parse_encoding
     from veil.mesh.blobs import BlobStore
     from veil.node.epochs.budget import limit_by
@@ -382,13 +387,13 @@ def public(file: Path, directory: Path) -> None:
         from veil.types import Digest
 
         async with registry_read(directory, None) as (_, projection):
-            found = [one for one in states(projection) if one.state != "Retired"]
+            epoch_states = [epoch_state for epoch_state in states(projection) if epoch_state.state != "Retired"]
         keys = {}
-        for one in found:
-            epoch = fetched_epoch(directory, one.digest)
+        for epoch_state in epoch_states:
+            epoch = fetched_epoch(directory, epoch_state.digest)
             if epoch is None:
                 raise NotFound(
-                    f"the node in {directory} has not fetched epoch {one.epoch}", hint="run it until KeysReady is True"
+                    f"the node in {directory} has not fetched epoch {epoch_state.epoch}", hint="run it until KeysReady is True"
                 )
             keys[epoch.epoch] = BlobStore(directory / "blobs").read(Digest(epoch.public_key))
         return keys
@@ -398,18 +403,18 @@ def public(file: Path, directory: Path) -> None:
     keys = asyncio.run(read())
     if not keys:
         raise NotFound("the registry has no key epoch", hint="its administrator holds a key ceremony first")
-    with replacing(file, mode=ORDINARY_MODE) as written:
-        written.writelines(keys.values())
+    with replacing(file, mode=ORDINARY_MODE) as stream:
+        stream.writelines(keys.values())
     for epoch, content in keys.items():
         click.echo(f"epoch {epoch}: SHA-256 {hashlib.sha256(content).hexdigest()}")
 
 
-def _state_fields(found: "EpochState") -> dict[str, Any]:
+def _state_fields(epoch_state: "EpochState") -> dict[str, Any]:
     return {
-        "epoch": found.epoch,
-        "state": found.state,
-        "demands": found.demands,
-        "workloads": found.workloads,
-        "sharesTaken": found.taken,
-        "digest": found.digest.hex(),
+        "epoch": epoch_state.epoch,
+        "state": epoch_state.state,
+        "demands": epoch_state.demands,
+        "workloads": epoch_state.workloads,
+        "sharesTaken": epoch_state.taken,
+        "digest": epoch_state.digest.hex(),
     }

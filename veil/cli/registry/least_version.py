@@ -13,7 +13,7 @@ MEMBERS = ("Active", "Cordoned")
 
 
 class LeastVersion(click.ParamType[tuple[int, ...]]):
-    """A version of Veil by its three numbers; zeros for ``none``."""
+    """Parses a version of Veil into its three numbers; zeros for ``none``."""
 
     name = "version"
 
@@ -23,25 +23,25 @@ class LeastVersion(click.ParamType[tuple[int, ...]]):
 
         if value == "none":
             return ANY_VERSION
-        if version_text(wanted := release_of(value)) != value or not compatibility.LEAST_VERSION.is_in(wanted):
+        if version_text(release := release_of(value)) != value or not compatibility.LEAST_VERSION.is_in(release):
             first = compatibility.LEAST_VERSION.version
             self.fail(f"{value!r} is not a version from {first} on: older releases do not support a least version", param, ctx)
-        if wanted > release_of(__version__):
+        if release > release_of(__version__):
             self.fail(f"{value} is later than this Veil, {__version__}, which does not know its rules", param, ctx)
-        return wanted
+        return release
 
 
 def older_members(nodes: Iterable[Obj], least: tuple[int, ...]) -> list[str]:
-    """Members that are older than ``least`` or have not said what they run, each with what is known."""
+    """Returns the members that are older than ``least`` or have not said what they run, each with its version if known."""
     from veil.wire.compatibility import release_of
 
-    found = []
+    older = []
     for node in nodes:
         status = node.get("status") or {}
         version = status.get("version", "")
         if status.get("phase") in MEMBERS and release_of(version) < least:
-            found.append(f"{node['metadata']['name']} ({version or 'not known'})")
-    return sorted(found)
+            older.append(f"{node['metadata']['name']} ({version or 'not known'})")
+    return sorted(older)
 
 
 def lowering_warnings(before: tuple[int, ...], wanted: tuple[int, ...]) -> list[str]:
@@ -79,7 +79,7 @@ def check_members(directory: Path, least: tuple[int, ...]) -> None:
     """Raises Conflict, with the names, while a member known to the node in ``directory`` is older; NodeUnavailable."""
     from veil.errors import Conflict
 
-    force = "or give --force: until they are updated they take no part in placement, and may stop replicas that are changed"
+    force_hint = "or give --force: until they are updated they take no part in placement, and may stop replicas that are changed"
     if older := older_members(nodes_known_to(directory), least):
-        named = f"older than {'.'.join(map(str, least))}: {', '.join(older)}"
-        raise Conflict(named, hint=f"update them (`veil get nodes` shows versions), {force}")
+        message = f"older than {'.'.join(map(str, least))}: {', '.join(older)}"
+        raise Conflict(message, hint=f"update them (`veil get nodes` shows versions), {force_hint}")

@@ -1,4 +1,4 @@
-"""Implements `veil namespace`: what the registry holds about a namespace beside its manifest."""
+"""Implements `veil namespace`, which manages what the registry holds about a namespace besides its manifest."""
 
 import click
 

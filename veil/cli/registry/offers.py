@@ -15,7 +15,7 @@ accept_option = click.option("--accept-with", type=KEYSTORE, help="also accept t
 
 
 def check_accept_with(accept_with: Path | str | None, *, is_scheduled: bool = False) -> None:
-    """Raises ConfigInvalid if an offer is to be accepted that this command does not send."""
+    """Raises ConfigInvalid for --accept-with if this command only schedules or prints the offer."""
     from veil.errors import ConfigInvalid
 
     if accept_with is not None and (is_scheduled or prints_call()):

@@ -1,4 +1,4 @@
-"""Implements `veil organisation`: the records of a cluster's organisations, and their open votes."""
+"""Implements `veil organisation`, which shows and changes a cluster's organisations, and lists their open votes."""
 
 import asyncio
 import json
@@ -49,12 +49,13 @@ def list_(output: str, directory: Path) -> None:
         async with registry_read(directory, None) as (_, projection):
             return [_fields(projection, row) for row in projection.organisations()]
 
-    found = asyncio.run(read())
+    records = asyncio.run(read())
     rows = [
-        (one["name"] or one["id"], one["kind"], len(one["nodes"]), one["seat"], one["validator"], one["key"]) for one in found
+        (record["name"] or record["id"], record["kind"], len(record["nodes"]), record["seat"], record["validator"], record["key"])
+        for record in records
     ]
     table = columns(("ORGANISATION", "KIND", "NODES", "SEAT", "VALIDATOR", "KEY"), rows)
-    click.echo(json.dumps(found, indent=2) if output == "json" else "\n".join(table))
+    click.echo(json.dumps(records, indent=2) if output == "json" else "\n".join(table))
 
 
 @organisation.command(short_help="show the calls that wait for votes")
@@ -64,10 +65,10 @@ def list_(output: str, directory: Path) -> None:
 @directory_option
 def votes(withdraw: str | None, output: str, keystore: Path | str | None, directory: Path) -> None:
     """Show the calls that wait for votes in a founded cluster. To vote for one, run the command that its first voter ran."""
-    found = asyncio.run(_votes(withdraw, keystore, directory))
-    rows = [(one["id"], f"{len(one['votes'])} of {one['needed']}", ",".join(one["votes"]), one["call"]) for one in found]
+    calls = asyncio.run(_votes(withdraw, keystore, directory))
+    rows = [(call["id"], f"{len(call['votes'])} of {call['needed']}", ",".join(call["votes"]), call["call"]) for call in calls]
     table = columns(("ID", "VOTES", "BY", "CALL"), rows) if rows else ["no call waits for votes"]
-    click.echo(json.dumps(found, indent=2) if output == "json" else "\n".join(table))
+    click.echo(json.dumps(calls, indent=2) if output == "json" else "\n".join(table))
 
 
 async def _votes(withdraw: str | None, keystore: Path | str | None, directory: Path) -> list[dict[str, Any]]:
@@ -78,11 +79,13 @@ async def _votes(withdraw: str | None, keystore: Path | str | None, directory: P
             raise NotFound("an administrator runs this registry, so nothing is voted on", hint="see `veil registry status`")
         rows = await council.organisations()
         if withdraw is not None:
-            meant = next((one for one in await council.tallies() if tally_fields(one, rows)["id"] == withdraw), None)
-            if meant is None:
+            withdrawn_tally = next(
+                (tally for tally in await council.tallies() if tally_fields(tally, rows)["id"] == withdraw), None
+            )
+            if withdrawn_tally is None:
                 raise NotFound(f"no call with the id {withdraw} waits for votes", hint="see `veil organisation votes`")
-            await council.withdraw_vote(meant.call)
-        return [tally_fields(one, rows) for one in await council.tallies()]
+            await council.withdraw_vote(withdrawn_tally.call)
+        return [tally_fields(tally, rows) for tally in await council.tallies()]
 
 
 @organisation.command(short_help="remove an organisation and its nodes")
@@ -171,7 +174,7 @@ def set_key(
                     return {"organisation": row.shown, **change_fields(operation, False)}
             else:
                 await chain.set_organisation_key(row.id, account)
-            key = next((one.key for one in await read_organisations(chain) if one.id == row.id), row.key)
+            key = next((other.key for other in await read_organisations(chain) if other.id == row.id), row.key)
             return {"organisation": row.shown, "key": key, "state": "Done" if key == account else "Offered"}
 
     show_change(fields := asyncio.run(act()), output)
@@ -194,7 +197,7 @@ def set_seat(which: str, node: str, output: str, keystore: Path | str | None, di
 
     async def act() -> dict[str, Any]:
         async with _changing(which, keystore, directory) as (chain, nodes, row):
-            seat = next((one for one in nodes if node in (one.name, peer_id_text(one.peer))), None)
+            seat = next((member for member in nodes if node in (member.name, peer_id_text(member.peer))), None)
             if seat is None:
                 raise NotFound(f"{row.shown} has no member node {node}", hint="see `veil organisation list -o json`")
             await chain.set_seat(row.id, seat.peer)
@@ -207,13 +210,13 @@ def set_seat(which: str, node: str, output: str, keystore: Path | str | None, di
 async def _changing(
     which: str, keystore: Path | str | None, directory: Path
 ) -> "AsyncIterator[tuple[RegistryChain, list[NodeRow], OrganisationRow]]":
-    """Opens the registry, and finds the organisation with its nodes. The registry stores its record by then."""
+    """Opens the registry, and finds the organisation with its nodes. First it makes sure that the registry stores its record."""
     async with registry_read(directory, keystore) as (chain, projection):
-        row = next((one for one in projection.organisations() if which.lower() in (one.shown, one.id.lower())), None)
+        row = next((other for other in projection.organisations() if which.lower() in (other.shown, other.id.lower())), None)
         if row is None:
             raise NotFound(f"there is no organisation {which}", hint="see `veil organisation list`")
         nodes = _nodes(projection, row)
-        await chain.record_nodes(row.id, [one.peer for one in nodes])
+        await chain.record_nodes(row.id, [node.peer for node in nodes])
         yield chain, nodes, row
 
 

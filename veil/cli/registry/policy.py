@@ -1,4 +1,4 @@
-"""`veil policy`: what the cluster has agreed on, as the registry holds it."""
+"""Implements `veil policy`, which shows and changes the cluster's rules in the registry."""
 
 import asyncio
 import json
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 
 
 class _Manifest(click.ParamType[bytes]):
-    """An image by the digest of its manifest."""
+    """Parses an image into the digest of its manifest."""
 
     name = "image"
 
@@ -55,7 +55,7 @@ STANDBY = b"standby"
 
 
 class _Channel(click.ParamType[bytes]):
-    """The address of a contract, none, or standby."""
+    """Parses the address of a contract, ``none`` or ``standby``."""
 
     name = "address"
 
@@ -102,7 +102,7 @@ def _policy_of_node(connection: NodeConnection) -> dict[str, Any]:
 
     with connection.client() as client:
         items = client.list(CLUSTERPOLICIES)["items"]
-    if fields := {name: value for one in items for name, value in one["spec"].items() if name != "images"}:
+    if fields := {name: value for item in items for name, value in item["spec"].items() if name != "images"}:
         return fields
     raise NotFound("this node has not read the policy", hint="see `veil doctor`, or read it from the chain with --dir")
 
@@ -189,34 +189,34 @@ async def _set(changes: dict[str, Any], keystore: Path | None, directory: Path) 
     if "channel" in changes:
         changes = changes | {"channel_standby": changes["channel"] == STANDBY}
     async with registry_read(directory, None) as (_, projection):
-        before = read_policy(projection.announced_policy())
-        warn_of_notice(projection, content := write_policy(changed(before, changes)))
-    wanted = read_policy(content)
-    if changes.get("own_nodes_first") and not wanted.own_nodes_first:
+        old_policy = read_policy(projection.announced_policy())
+        warn_of_notice(projection, content := write_policy(changed(old_policy, changes)))
+    new_policy = read_policy(content)
+    if changes.get("own_nodes_first") and not new_policy.own_nodes_first:
         raise ConfigInvalid("the policy allows nodes that cannot read --own-nodes-first", hint=least_version_hint())
-    _check_sealing(before, wanted, asked=changes.get("sealed_by_default"))
-    for warning in lowering_warnings(before.least_version, wanted.least_version):
+    _check_sealing(old_policy, new_policy, asked=changes.get("sealed_by_default"))
+    for warning in lowering_warnings(old_policy.least_version, new_policy.least_version):
         click.echo(f"warning: {warning}", err=True)
     async with registry(directory, keystore) as chain:
         if changes.get("channel_standby"):
-            wanted = changed(wanted, {"channel": bytes.fromhex((await standby_contract(chain, before))[2:])})
-            content = write_policy(wanted)
-        elif channel := wanted.channel_address if "channel" in changes else "":
+            new_policy = changed(new_policy, {"channel": bytes.fromhex((await standby_contract(chain, old_policy))[2:])})
+            content = write_policy(new_policy)
+        elif channel := new_policy.channel_address if "channel" in changes else "":
             await check_channel(chain, Address(channel))
         await chain.set_policy(content)
-    return wanted
+    return new_policy
 
 
-def _check_sealing(before: "ClusterPolicy", wanted: "ClusterPolicy", *, asked: bool | None) -> None:
+def _check_sealing(old_policy: "ClusterPolicy", new_policy: "ClusterPolicy", *, asked: bool | None) -> None:
     """Raises ConfigInvalid, or warns, if the least version keeps new Workloads from being sealed."""
     from veil.errors import ConfigInvalid
     from veil.wire.compatibility import SEALED_BY_DEFAULT
 
-    why = f"the policy allows nodes before {SEALED_BY_DEFAULT.version}, which do not seal by default"
-    if asked and not wanted.sealed_by_default:
-        raise ConfigInvalid(why, hint=f"update all nodes, and add `--least-version {SEALED_BY_DEFAULT.version}`")
-    if asked is None and before.sealed_by_default and not wanted.sealed_by_default:
-        click.echo(f"warning: this turns --sealed-by-default off: {why}", err=True)
+    reason = f"the policy allows nodes before {SEALED_BY_DEFAULT.version}, which do not seal by default"
+    if asked and not new_policy.sealed_by_default:
+        raise ConfigInvalid(reason, hint=f"update all nodes, and add `--least-version {SEALED_BY_DEFAULT.version}`")
+    if asked is None and old_policy.sealed_by_default and not new_policy.sealed_by_default:
+        click.echo(f"warning: this turns --sealed-by-default off: {reason}", err=True)
 
 
 @policy.command("allow-image", short_help="limit which images may run")
@@ -237,8 +237,8 @@ def allow_image(
 
     if bool(images) == every:
         raise ConfigInvalid("which images?", hint="name images by digest, or all of them with --any")
-    found = asyncio.run(_allow(images, remove, every, keystore, directory))
-    fields = {"root": found.root.hex(), "images": found.names}
+    image_list = asyncio.run(_allow(images, remove, every, keystore, directory))
+    fields = {"root": image_list.root.hex(), "images": image_list.names}
     if output == "json":
         click.echo(json.dumps(fields, indent=2))
     else:
@@ -279,20 +279,20 @@ async def _terms(changes: dict[str, int], force: bool, keystore: "Path | str | N
 
     async with registry(directory, keystore) as chain:
         if changes:
-            wanted = replace(await chain.stake_terms(), **changes)
+            new_terms = replace(await chain.stake_terms(), **changes)
             if changes.keys() & {"unbond_period_s", "resolve_period_s"}:
-                await _check_periods(chain, wanted, force)
-            await chain.set_stake_terms(wanted)
-        found = await chain.stake_terms()
+                await _check_periods(chain, new_terms, force)
+            await chain.set_stake_terms(new_terms)
+        terms = await chain.stake_terms()
         return {
-            "minStakeEther": ether(found.min_stake_wei),
-            "disputeBondEther": ether(found.dispute_bond_wei),
-            "unbondPeriodSeconds": found.unbond_period_s,
-            "resolvePeriodSeconds": found.resolve_period_s,
+            "minStakeEther": ether(terms.min_stake_wei),
+            "disputeBondEther": ether(terms.dispute_bond_wei),
+            "unbondPeriodSeconds": terms.unbond_period_s,
+            "resolvePeriodSeconds": terms.resolve_period_s,
         }
 
 
-async def _check_periods(chain: "RegistryChain", wanted: "StakeTerms", force: bool) -> None:
+async def _check_periods(chain: "RegistryChain", new_terms: "StakeTerms", force: bool) -> None:
     """Raises ConfigInvalid if the periods do not fit into the timelock's delay.
 
     It only warns with ``force``, and if leaving takes no longer than under the present terms.
@@ -301,13 +301,13 @@ async def _check_periods(chain: "RegistryChain", wanted: "StakeTerms", force: bo
     from veil.chain.governance.time_to_leave import safe_delay_s, too_short
     from veil.errors import ConfigInvalid
 
-    delay_s, periods = await upgrades.timelock_delay_s(chain), (wanted.unbond_period_s, wanted.resolve_period_s)
+    delay_s, periods = await upgrades.timelock_delay_s(chain), (new_terms.unbond_period_s, new_terms.resolve_period_s)
     if delay_s is None or not (problem := too_short(delay_s, *periods)):
         return
-    present = await chain.stake_terms()
-    if not force and sum(periods) > present.unbond_period_s + present.resolve_period_s:
-        longer = f"veil registry set-delay {safe_delay_s(*periods)}"
-        raise ConfigInvalid(problem, hint=f"choose shorter periods, or run `{longer}` first, or add --force")
+    present_terms = await chain.stake_terms()
+    if not force and sum(periods) > present_terms.unbond_period_s + present_terms.resolve_period_s:
+        delay_command = f"veil registry set-delay {safe_delay_s(*periods)}"
+        raise ConfigInvalid(problem, hint=f"choose shorter periods, or run `{delay_command}` first, or add --force")
     click.echo(f"warning: {problem}", err=True)
 
 
@@ -332,14 +332,14 @@ async def _pin(image: str, remove: bool, keystore: "Path | str | None", director
     from veil.runtime.images.reference import parse_reference
     from veil.types import Digest
 
-    wanted = parse_reference(image)
-    if bool(wanted.digest) == remove:
+    reference = parse_reference(image)
+    if bool(reference.digest) == remove:
         raise ConfigInvalid("which manifest?", hint="name it as NAME:TAG@sha256:…, or NAME:TAG with --remove")
     async with registry(directory, keystore) as chain:
-        name, manifest = image_name(image), Digest(bytes.fromhex(wanted.digest.removeprefix("sha256:").rjust(64, "0")))
+        name, manifest = image_name(image), Digest(bytes.fromhex(reference.digest.removeprefix("sha256:").rjust(64, "0")))
         await chain.commit_image(name, manifest)
-        found = await chain.image_manifest(name)
-    return {"image": str(wanted).partition("@")[0], "manifest": f"sha256:{found.hex()}" if any(found) else ""}
+        pinned_digest = await chain.image_manifest(name)
+    return {"image": str(reference).partition("@")[0], "manifest": f"sha256:{pinned_digest.hex()}" if any(pinned_digest) else ""}
 
 
 async def _allow(
@@ -353,20 +353,20 @@ async def _allow(
 
     blobs = BlobStore(directory / "blobs")
     async with registry(directory, keystore) as chain:
-        before = ImageList() if every else await _allowed(chain, blobs)
-        wanted = before.drafted(**{"removed" if remove else "added": images}, every=every)
-        await chain.set_image_root(wanted.root, blobs.put(encode(wanted)))
+        old_list = ImageList() if every else await _allowed(chain, blobs)
+        new_list = old_list.drafted(**{"removed" if remove else "added": images}, every=every)
+        await chain.set_image_root(new_list.root, blobs.put(encode(new_list)))
         for manifest in () if remove else images:
-            if not await chain.is_image_allowed(Digest(manifest), wanted.proof(manifest)):
+            if not await chain.is_image_allowed(Digest(manifest), new_list.proof(manifest)):
                 raise Untrusted(
                     f"the registry does not allow {manifest.hex()} after all",
                     hint="another account changed the list: run the command again",
                 )
-    return wanted
+    return new_list
 
 
 async def _allowed(chain: "RegistryChain", blobs: "BlobStore") -> "ImageList":
-    """The list that the registry names. Raises NotFound when this node does not have it."""
+    """Returns the list of allowed images that the registry names. Raises NotFound when this node does not have it."""
     from veil.chain.images import image_list_digest
     from veil.errors import NotFound
     from veil.wire.codec import decode
@@ -402,10 +402,10 @@ def limit(
 
     if bool(namespace) == everybody:
         raise ConfigInvalid("whose limit?", hint="name a namespace, or all that have none of their own with --default")
-    counts = asyncio.run(_limit(namespace, decisions, keystore, directory))
-    fields = {"namespace": namespace or "*", "decisionsPerEpoch": counts or "unlimited"}
+    decision_limit = asyncio.run(_limit(namespace, decisions, keystore, directory))
+    fields = {"namespace": namespace or "*", "decisionsPerEpoch": decision_limit or "unlimited"}
     if output == "json":
-        click.echo(json.dumps({**fields, "decisionsPerEpoch": counts}, indent=2))
+        click.echo(json.dumps({**fields, "decisionsPerEpoch": decision_limit}, indent=2))
     else:
         print_fields(fields)
 
@@ -414,11 +414,11 @@ async def _limit(namespace: str, decisions: int | None, keystore: "Path | str | 
     from veil.store.projection import EVERY_NAMESPACE
     from veil.wire.objects import namespace_id
 
-    where = namespace_id(namespace) if namespace else EVERY_NAMESPACE
+    scope = namespace_id(namespace) if namespace else EVERY_NAMESPACE
     async with registry(directory, keystore) as chain:
         if decisions is not None:
-            await chain.set_decision_limit(where, decisions)
-        return await chain.decision_limit(where)
+            await chain.set_decision_limit(scope, decisions)
+        return await chain.decision_limit(scope)
 
 
 @policy.command(short_help="limit who may create namespaces")
@@ -476,14 +476,14 @@ def _policy_of(projection: "Projection") -> "ClusterPolicy":
     return read_policy(projection.policy())
 
 
-def _show(found: "ClusterPolicy", output: str) -> None:
+def _show(cluster_policy: "ClusterPolicy", output: str) -> None:
     from veil.wire.policy import shown
 
-    _print(shown(found), output)
+    _print(shown(cluster_policy), output)
 
 
 def _print(fields: dict[str, Any], output: str) -> None:
     if output == "json":
         click.echo(json.dumps(fields, indent=2))
     else:
-        print_fields(fields | ({"signers": [one["name"] for one in fields["signers"]]} if "signers" in fields else {}))
+        print_fields(fields | ({"signers": [signer["name"] for signer in fields["signers"]]} if "signers" in fields else {}))

@@ -22,8 +22,8 @@ async def registered(chain: "RegistryChain", peer: "PeerId") -> dict[str, Any]:
     from veil.chain.ports import NODE_STATUSES
     from veil.identity import peer_id_text
 
-    found = await chain.read("getNode", peer)
-    operator, status = found[0], NODE_STATUSES[found[1]]
+    record = await chain.read("getNode", peer)
+    operator, status = record[0], NODE_STATUSES[record[1]]
     bond = await chain.stake_of(peer)
     fields = {
         "peer": peer_id_text(peer),
@@ -60,7 +60,7 @@ def show(fields: dict[str, Any], output: str, next_step: str, *, with_stake: boo
 
 
 def fetched_epoch(directory: Path, digest: "Digest") -> "KeyEpoch | None":
-    """Returns an epoch as the node in ``directory`` has it."""
+    """Returns the epoch with ``digest``; None if the node in ``directory`` has not fetched it."""
     from veil.errors import NotFound
     from veil.mesh.blobs import BlobStore
     from veil.wire.dealers import decode_epoch

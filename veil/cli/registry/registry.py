@@ -1,4 +1,4 @@
-"""Implements `veil registry`: deploying a registry, looking at it, replacing its code."""
+"""Implements `veil registry`, which deploys a registry, shows its state, and replaces its code."""
 
 import asyncio
 import json
@@ -107,21 +107,21 @@ def deploy(
 
     endpoints = _endpoints(rpc)
     signer = signer_of(keystore, passphrase_file)
-    chosen = admin or signer.address
+    admin_account = admin or signer.address
     if voters and proposers:
         raise ConfigInvalid("--governor and --proposer exclude each other", hint="leave one out")
-    warning = "" if alone or voters else _too_mighty(arbiter, chosen, proposers)
+    warning = "" if alone or voters else _check_arbiter(arbiter, admin_account, proposers)
     finality = asyncio.run(deepest(endpoints))
     governance = Governance(
-        admin=chosen,
+        admin=admin_account,
         arbiter=arbiter,
-        guardian=guardian or chosen,
-        proposers=proposers or (chosen,),
+        guardian=guardian or admin_account,
+        proposers=proposers or (admin_account,),
         voters=voters or (),
         delay_s=delay_s,
     )
-    asyncio.run(_check_accounts(endpoints, [one for one in governance.accounts if one != signer.address]))
-    done = asyncio.run(
+    asyncio.run(_check_accounts(endpoints, [account for account in governance.accounts if account != signer.address]))
+    deployment = asyncio.run(
         deploy_governed(
             endpoints,
             signer,
@@ -130,7 +130,7 @@ def deploy(
             channel=channel_creation if channel else None,
         )
     )
-    _show_deployment(done, rpc, finality, output)
+    _show_deployment(deployment, rpc, finality, output)
     _warn(warning)
     _warn(too_short(delay_s, UNBOND_PERIOD_S, RESOLVE_PERIOD_S))
     _warn("no node has a stake that the channel could take: see `veil policy stake-terms --min-stake`" if channel else "")
@@ -142,8 +142,8 @@ def _endpoints(rpc: str) -> list[str]:
     from veil.settings.values import urls
 
     with suppress(ValueError):
-        if found := urls(rpc):
-            return list(found)
+        if parsed_urls := urls(rpc):
+            return list(parsed_urls)
     raise ConfigInvalid("--rpc needs URLs that begin with http:// or https://", hint="for example http://127.0.0.1:8545")
 
 
@@ -158,17 +158,17 @@ async def _check_accounts(rpc: list[str], accounts: "list[Address]") -> None:
         await endpoints.close()
 
 
-def _too_mighty(arbiter: "Address | None", admin: "Address", proposers: "tuple[Address, ...]") -> str:
-    """Returns what an account could do that is arbiter and proposer.
+def _check_arbiter(arbiter: "Address | None", admin: "Address", proposers: "tuple[Address, ...]") -> str:
+    """Returns a warning if one account is both arbiter and proposer; else an empty text.
 
-    Raises ConfigInvalid where it was named as arbiter on purpose.
+    Raises ConfigInvalid instead if --arbiter named that account.
     """
     from veil.errors import ConfigInvalid
 
-    judge = arbiter or admin
-    if judge not in (proposers or (admin,)):
+    effective_arbiter = arbiter or admin
+    if effective_arbiter not in (proposers or (admin,)):
         return ""
-    text = f"{judge} is arbiter and proposer: it alone can take every stake, and pay it out to itself"
+    text = f"{effective_arbiter} is arbiter and proposer: it alone can take every stake, and pay it out to itself"
     if arbiter is not None:
         raise ConfigInvalid(text, hint="name different accounts; if nobody else has a stake in this cluster, add --alone")
     return f"{text}. Name others with --arbiter and --proposer, or say --alone if nobody else has a stake in this cluster"
@@ -179,22 +179,24 @@ def _warn(text: str) -> None:
         click.echo(f"warning: {text}", err=True)
 
 
-def _show_deployment(done: "Deployment", rpc: str, finality: str, output: str) -> None:
+def _show_deployment(deployment: "Deployment", rpc: str, finality: str, output: str) -> None:
     fields = {
-        "registry": done.registry,
-        "block": done.block,
-        "implementation": done.implementation,
-        "timelock": done.timelock,
+        "registry": deployment.registry,
+        "block": deployment.block,
+        "implementation": deployment.implementation,
+        "timelock": deployment.timelock,
         "finality": finality,
-        **({"governor": done.governor} if done.governor is not None else {}),
-        **({"channel": done.channel} if done.channel is not None else {}),
+        **({"governor": deployment.governor} if deployment.governor is not None else {}),
+        **({"channel": deployment.channel} if deployment.channel is not None else {}),
     }
     if output == "json":
         click.echo(json.dumps(fields, indent=2))
         return
     print_fields(fields)
     click.echo("in each node's node.env:", err=True)
-    click.echo(f"VEIL_CHAIN_RPC={rpc}\nVEIL_CONTRACT_ADDRESS={done.registry}\nVEIL_CONTRACT_BLOCK={done.block}", err=True)
+    click.echo(
+        f"VEIL_CHAIN_RPC={rpc}\nVEIL_CONTRACT_ADDRESS={deployment.registry}\nVEIL_CONTRACT_BLOCK={deployment.block}", err=True
+    )
     if finality == "latest":  # not what a node waits for by default, and the chain has nothing else
         click.echo("VEIL_FINALITY=latest", err=True)
 
@@ -213,46 +215,46 @@ def status(output: str, directory: Path) -> None:
 
     async def read() -> "tuple[RegistryChain, Status, dict[str, Any]]":
         async with administration.registry(directory, None) as chain:
-            found = await upgrades.status(chain, load_settings(directory).contract_block)
-            return chain, found, await _channel_fields(chain, found)
+            state = await upgrades.status(chain, load_settings(directory).contract_block)
+            return chain, state, await _channel_fields(chain, state)
 
-    chain, found, channel = asyncio.run(read())
-    if found.timelock is not None:
-        _warn(too_short(found.delay_s, found.terms.unbond_period_s, found.terms.resolve_period_s))
-    if found.governor is not None and "governor" not in found.released:
-        _warn(str(old_governor(found.governor)))
+    chain, state, channel = asyncio.run(read())
+    if state.timelock is not None:
+        _warn(too_short(state.delay_s, state.terms.unbond_period_s, state.terms.resolve_period_s))
+    if state.governor is not None and "governor" not in state.released:
+        _warn(str(old_governor(state.governor)))
     fields: dict[str, Any] = {
         "registry": chain.registry,
-        "implementation": found.implementation,
-        "extension": found.administration,
-        "timelock": found.timelock,
-        "delaySeconds": found.delay_s,
-        "unbondPeriodSeconds": found.terms.unbond_period_s,
-        "resolvePeriodSeconds": found.terms.resolve_period_s,
-        "paused": found.paused,
-        "resourceVersion": found.rv,
-        "members": found.members,
-        "downSigners": found.down_signers,
-        "roles": found.roles,
-        "timelockRoles": found.timelock_roles,
-        **({"governor": found.governor, "voters": list(found.voters)} if found.governor is not None else {}),
-        **({"council": found.council} if found.council is not None else {}),
-        "codeOfThisRelease": found.released,
+        "implementation": state.implementation,
+        "extension": state.administration,
+        "timelock": state.timelock,
+        "delaySeconds": state.delay_s,
+        "unbondPeriodSeconds": state.terms.unbond_period_s,
+        "resolvePeriodSeconds": state.terms.resolve_period_s,
+        "paused": state.paused,
+        "resourceVersion": state.rv,
+        "members": state.members,
+        "downSigners": state.down_signers,
+        "roles": state.roles,
+        "timelockRoles": state.timelock_roles,
+        **({"governor": state.governor, "voters": list(state.voters)} if state.governor is not None else {}),
+        **({"council": state.council} if state.council is not None else {}),
+        "codeOfThisRelease": state.released,
         **channel,
-        **({"implementationOfRelease": found.earlier_release} if found.earlier_release else {}),
+        **({"implementationOfRelease": state.earlier_release} if state.earlier_release else {}),
         "endpointComplaints": chain.endpoints.complaints,
     }
     if output == "json":
         click.echo(json.dumps(fields, indent=2))
         return
-    if not found.has_stakes:
+    if not state.has_stakes:
         del fields["unbondPeriodSeconds"], fields["resolvePeriodSeconds"]
-    for name, held in (("roles", found.roles), ("timelockRoles", found.timelock_roles)):
-        fields[name] = [f"{role} {account}" for role, accounts in held.items() for account in accounts]
+    for name, holders in (("roles", state.roles), ("timelockRoles", state.timelock_roles)):
+        fields[name] = [f"{role} {account}" for role, accounts in holders.items() for account in accounts]
     print_fields({name: "-" if value is None else value for name, value in fields.items()})
 
 
-async def _channel_fields(chain: "RegistryChain", found: "Status") -> dict[str, Any]:
+async def _channel_fields(chain: "RegistryChain", state: "Status") -> dict[str, Any]:
     """Returns the channel's fields, or none if the policy names no channel."""
     from veil.channel.contract import is_released
     from veil.types import Address
@@ -260,11 +262,11 @@ async def _channel_fields(chain: "RegistryChain", found: "Status") -> dict[str, 
 
     if not (channel := read_policy(await chain.get_policy()).channel_address):
         return {}
-    if channel not in found.roles.get("ARBITER", []):
+    if channel not in state.roles.get("ARBITER", []):
         _warn(f"the channel cannot slash stakes: run `veil registry role grant ARBITER {channel}`")
     released = ["channel"] if await is_released(chain, Address(channel)) else []
     _warn("" if released else str(old_channel(channel)))
-    return {"channel": channel, "codeOfThisRelease": [*found.released, *released]}
+    return {"channel": channel, "codeOfThisRelease": [*state.released, *released]}
 
 
 @registry.command(short_help="replace the registry's code")
@@ -343,15 +345,15 @@ async def _upgrade(
             return {"state": "Upgraded", "implementation": scheduled, "timelock": operation.timelock}
         if only_code:
             return {"state": "Deployed", "implementation": await deploy_code(chain.sender)}
-        code, waiting = await upgrades.schedule_upgrade(chain, code, migration)
-        if waiting is None:
+        code, pending_operation = await upgrades.schedule_upgrade(chain, code, migration)
+        if pending_operation is None:
             return {"state": "Upgraded", "implementation": code}
         return {
             "state": "Scheduled",
             "implementation": code,
-            "timelock": waiting.timelock,
-            "operation": waiting.id.hex(),
-            "readyAt": rfc3339(waiting.ready_at_s),
+            "timelock": pending_operation.timelock,
+            "operation": pending_operation.id.hex(),
+            "readyAt": rfc3339(pending_operation.ready_at_s),
         }
 
 
@@ -376,8 +378,8 @@ def pay_pool(account: "Address", amount: int, execute: bool, output: str, keysto
             fields: dict[str, Any] = {"state": "Paid", "account": account}
             if operation is not None and not execute:
                 fields |= {"state": "Scheduled", "timelock": operation.timelock, "readyAt": rfc3339(operation.ready_at_s)}
-            left, owed = await chain.slashed_pool(), await chain.credit_of(account)
-            return fields | {"poolEther": ether(left), "creditEther": ether(owed)}
+            pool_wei, credit_wei = await chain.slashed_pool(), await chain.credit_of(account)
+            return fields | {"poolEther": ether(pool_wei), "creditEther": ether(credit_wei)}
 
     fields = asyncio.run(act())
     if output == "json":

@@ -1,4 +1,4 @@
-"""Implements `veil namespace rights`: what the owner of a namespace lets other accounts do in it."""
+"""Implements `veil namespace rights`, which shows and changes what other accounts may do in a namespace."""
 
 import asyncio
 import json
@@ -50,24 +50,33 @@ def list_(namespace: str, output: str, directory: Path) -> None:
         from veil.wire.objects import KINDS, object_id
 
         async with registry_read(directory, None) as (chain, projection):
-            where = object_id(namespace, "")
-            space = projection.object(KINDS["Namespace"], where)
-            if space is None:
+            namespace_object_id = object_id(namespace, "")
+            namespace_row = projection.object(KINDS["Namespace"], namespace_object_id)
+            if namespace_row is None:
                 raise NotFound(f"there is no namespace {namespace}", hint="see `veil get namespaces`")
-            given = projection.rights_given(namespace_of(where), space.owner)
-            offered = await chain.offered_owner(namespace_of(where))
-            owners = {"owner": space.owner, **({"offeredTo": offered} if offered else {})}
+            granted_rights = projection.rights_given(namespace_of(namespace_object_id), namespace_row.owner)
+            offered = await chain.offered_owner(namespace_of(namespace_object_id))
+            owners = {"owner": namespace_row.owner, **({"offeredTo": offered} if offered else {})}
             names = {
-                one: row.name for row in projection.organisations() for one in (row.id, role_address(organisation_role(row.id)))
+                address: row.name
+                for row in projection.organisations()
+                for address in (row.id, role_address(organisation_role(row.id)))
             }
-            named = {"organisationName": name} if (name := names.get(projection.organisation_of(space.owner))) else {}
-            return {"namespace": namespace, **owners, **named, "rights": {a: _names(Right(r)) for a, r in given.items()}}
+            organisation_field = (
+                {"organisationName": name} if (name := names.get(projection.organisation_of(namespace_row.owner))) else {}
+            )
+            return {
+                "namespace": namespace,
+                **owners,
+                **organisation_field,
+                "rights": {holder: _names(Right(bits)) for holder, bits in granted_rights.items()},
+            }
 
-    found = asyncio.run(read())
+    fields = asyncio.run(read())
     if output == "json":
-        click.echo(json.dumps(found, indent=2))
+        click.echo(json.dumps(fields, indent=2))
         return
-    print_fields(found | {"rights": [f"{account} {' '.join(names)}" for account, names in found["rights"].items()]})
+    print_fields(fields | {"rights": [f"{account} {' '.join(names)}" for account, names in fields["rights"].items()]})
 
 
 @rights.command(short_help="give rights to an account")
@@ -112,7 +121,7 @@ async def _change(
     namespace: str,
     account: "Address",
     names: tuple[str, ...],
-    given: bool,
+    is_granted: bool,
     keystore: "Path | str | None",
     directory: Path,
 ) -> dict[str, Any]:
@@ -121,21 +130,21 @@ async def _change(
     from veil.objects.names.errors import names_in_errors
     from veil.wire.objects import namespace_id
 
-    half, meant = namespace_id(namespace), Right(sum(Right[name.upper()] for name in set(names)))
+    scope, named_rights = namespace_id(namespace), Right(sum(Right[name.upper()] for name in set(names)))
     with names_in_errors(namespace):
         async with registry(directory, keystore) as chain:
-            owner = await chain.namespace_owner(half)
+            owner = await chain.namespace_owner(scope)
             if owner.address == account:
                 raise Conflict(f"{account} owns {namespace} and may do everything", hint="nothing to give or take")
-            before = await chain.rights_of(half, account)
-            await chain.set_access(half, account, before | meant if given else before & ~meant)
-            return {"namespace": namespace, "account": account, "rights": _names(await chain.rights_of(half, account))}
+            old_rights = await chain.rights_of(scope, account)
+            await chain.set_access(scope, account, old_rights | named_rights if is_granted else old_rights & ~named_rights)
+            return {"namespace": namespace, "account": account, "rights": _names(await chain.rights_of(scope, account))}
 
 
-def _names(given: "Right") -> list[str]:
+def _names(held_rights: "Right") -> list[str]:
     from veil.chain.records import Right
 
-    return [name for name in NAMES if Right[name.upper()] in given]
+    return [name for name in NAMES if Right[name.upper()] in held_rights]
 
 
 def _show(fields: dict[str, Any], output: str) -> None:

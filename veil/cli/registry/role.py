@@ -1,6 +1,6 @@
-"""Implements `veil registry role`: who holds which role of the registry.
+"""Implements `veil registry role`, which shows and changes who holds the registry's roles.
 
-What a timelock administers is scheduled, and executed after its delay.
+A change to a role that the timelock administers is scheduled, and executed after the delay.
 """
 
 import asyncio

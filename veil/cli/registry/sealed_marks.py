@@ -22,7 +22,7 @@ OR_FORCE = "or give --force: older nodes then take no part in placement"
 def too_old(
     members: Mapping[PeerId, "NodeRow"], nodes: Iterable[Obj], since: compatibility.Release = compatibility.SEALED_MARKS.since
 ) -> list[str]:
-    """Names the registry's ``members`` that run a release before ``since``, or may.
+    """Names the registry's ``members`` that run a release before ``since``, or an unknown one.
 
     ``nodes`` are a node's Node objects, which can lag behind the registry: only their versions are believed.
     """
@@ -30,11 +30,11 @@ def too_old(
 
     statuses = [node.get("status") or {} for node in nodes]
     versions = {status.get("peerID"): status.get("version", "") for status in statuses}
-    listed = [
+    member_nodes = [
         {"metadata": {"name": row.name}, "status": {"phase": row.status, "version": versions.get(peer_id_text(peer), "")}}
         for peer, row in members.items()
     ]
-    return older_members(listed, since)
+    return older_members(member_nodes, since)
 
 
 def check_all_open_marks(directory: Path, members: Mapping[PeerId, "NodeRow"], *, otherwise: str = "") -> None:
@@ -49,10 +49,15 @@ def check_committee_has_circuits(
     directory: Path, members: Mapping[PeerId, "NodeRow"], committee: Collection[bytes], *, otherwise: str = ""
 ) -> None:
     """Raises as :func:`check_all_open_marks` does, while one of ``committee`` could not evaluate in a new epoch."""
-    if seated := {peer: row for peer, row in members.items() if peer in committee}:
-        what, otherwise = "an epoch without compiled circuits", otherwise or OR_OTHER_COMMITTEE
+    if committee_members := {peer: row for peer, row in members.items() if peer in committee}:
+        epoch_kind, otherwise = "an epoch without compiled circuits", otherwise or OR_OTHER_COMMITTEE
         check_all_run(
-            compatibility.OWN_CIRCUITS, what, directory, seated, otherwise=otherwise, where="every member of its committee"
+            compatibility.OWN_CIRCUITS,
+            epoch_kind,
+            directory,
+            committee_members,
+            otherwise=otherwise,
+            where="every member of its committee",
         )
 
 
@@ -65,7 +70,7 @@ def check_all_run(
     otherwise: str,
     where: str = "every node",
 ) -> None:
-    """Raises as :func:`check_all_open_marks` does, for ``what``, which needs ``feature``."""
+    """Raises as :func:`check_all_open_marks` does while a member lacks ``feature``. ``what`` names the epoch that needs it."""
     from veil.errors import Conflict
 
     if older := too_old(members, nodes_known_to(directory), feature.since):

@@ -1,4 +1,4 @@
-"""`veil policy trust-signer` and `veil policy signers`: whose signature an image needs in this cluster."""
+"""Implements `veil policy trust-signer` and `veil policy signers`, which say whose signature an image needs in this cluster."""
 
 import asyncio
 import json
@@ -82,19 +82,19 @@ def signers(connection: NodeConnection, output: str, directory: Path | None) -> 
 
     async def read(directory: Path) -> list[dict[str, str]]:
         async with registry_read(directory, None) as (_, projection):
-            return [one.shown for one in signers_in(projection.policy())]
+            return [signer.shown for signer in signers_in(projection.policy())]
 
     if directory is not None:
         _print(asyncio.run(read(directory)), output)
         return
     with connection.client() as client:
-        specs = [one["spec"] for one in client.list(CLUSTERPOLICIES)["items"] if "profile" in one["spec"]]
+        specs = [item["spec"] for item in client.list(CLUSTERPOLICIES)["items"] if "profile" in item["spec"]]
     if not specs:
         raise NotFound("this node has not read the policy", hint="see `veil doctor`, or read it from the chain with --dir")
     _print(specs[0].get("signers", []), output)
 
 
-def _signer(name: str, given: dict[str, str], remove: bool, every: bool) -> "ImageSigner | None":
+def _signer(name: str, options: dict[str, str], remove: bool, every: bool) -> "ImageSigner | None":
     """Returns the signer that the options describe; None for a removal. Raises ConfigInvalid."""
     from veil.errors import ConfigInvalid
     from veil.signatures.signers import identity_signer, key_signer
@@ -102,12 +102,14 @@ def _signer(name: str, given: dict[str, str], remove: bool, every: bool) -> "Ima
 
     if not re.search(SIGNER_NAME, name):
         raise ConfigInvalid(f"{name!r} is no name for a signer", hint="use up to 63 lower-case letters, digits, - and .")
-    if remove and not given:
+    if remove and not options:
         return None
-    if not remove and not every and given.keys() == {"key"}:
-        return key_signer(name, Path(given["key"]))
-    if not remove and not every and given.keys() - {"repository"} == {"issuer", "subject", "trusted_root"}:
-        return identity_signer(name, given["issuer"], given["subject"], Path(given["trusted_root"]), given.get("repository", ""))
+    if not remove and not every and options.keys() == {"key"}:
+        return key_signer(name, Path(options["key"]))
+    if not remove and not every and options.keys() - {"repository"} == {"issuer", "subject", "trusted_root"}:
+        return identity_signer(
+            name, options["issuer"], options["subject"], Path(options["trusted_root"]), options.get("repository", "")
+        )
     raise ConfigInvalid("which signer?", hint="give --key, or all of --issuer, --subject and --trusted-root, or --remove")
 
 
@@ -118,20 +120,20 @@ def with_signer(policy: "ClusterPolicy", name: str, signer: "ImageSigner | None"
     from veil.wire.policy import changed
     from veil.wire.signers import SIGNERS_MAX, TrustedSigner, written_subject
 
-    kept = [one for one in policy.signers if one.name != name]
+    new_signers = [entry for entry in policy.signers if entry.name != name]
     if signer is not None:
         root = sha256(signer.trusted_root) if signer.trusted_root else b""
         subject = written_subject(signer.subject, signer.caller)
-        kept.append(TrustedSigner(name=name, key=signer.key, issuer=signer.issuer, subject=subject, trusted_root=root))
-    elif len(kept) == len(policy.signers):
+        new_signers.append(TrustedSigner(name=name, key=signer.key, issuer=signer.issuer, subject=subject, trusted_root=root))
+    elif len(new_signers) == len(policy.signers):
         raise NotFound(f"the policy has no signer {name}", hint="`veil policy signers` lists them")
-    elif not kept and not every:
+    elif not new_signers and not every:
         raise ConfigInvalid(
             f"{name} is the last signer: without it, unsigned images start too", hint="trust another signer first, or add --any"
         )
-    if len(kept) > SIGNERS_MAX:
+    if len(new_signers) > SIGNERS_MAX:
         raise LimitExceeded(f"a policy has at most SIGNERS_MAX={SIGNERS_MAX} signers", hint="remove one first")
-    return changed(policy, {"signers": tuple(sorted(kept, key=lambda one: one.name))})
+    return changed(policy, {"signers": tuple(sorted(new_signers, key=lambda entry: entry.name))})
 
 
 async def _trust(
@@ -141,26 +143,26 @@ async def _trust(
     from veil.wire.policy import read_policy, write_policy
 
     async with registry_read(directory, None) as (_, projection):
-        wanted = with_signer(read_policy(projection.announced_policy()), name, signer, every=every)
-        warn_of_notice(projection, content := write_policy(wanted))
+        new_policy = with_signer(read_policy(projection.announced_policy()), name, signer, every=every)
+        warn_of_notice(projection, content := write_policy(new_policy))
     if signer is not None and signer.trusted_root:
         BlobStore(directory / "blobs").put(signer.trusted_root)
     async with registry(directory, keystore) as chain:
         await chain.set_policy(content)
-    return [one.shown for one in wanted.signers]
+    return [entry.shown for entry in new_policy.signers]
 
 
-def _print(listed: list[dict[str, str]], output: str) -> None:
+def _print(entries: list[dict[str, str]], output: str) -> None:
     if output == "json":
-        click.echo(json.dumps({"signers": listed}, indent=2))
-    elif listed:
-        print_fields({one["name"]: _words(one) for one in listed})
+        click.echo(json.dumps({"signers": entries}, indent=2))
+    elif entries:
+        print_fields({entry["name"]: _words(entry) for entry in entries})
     else:
         click.echo("The policy names no signer: images need no signature.")
 
 
-def _words(one: dict[str, str]) -> str:
-    if "key" in one:
-        return f"key {one['fingerprint']}"
-    runs = f", for runs of {one['repository']}" if "repository" in one else ""
-    return f"{one['subject']} at {one['issuer']}, root {one['trustedRoot']}{runs}"
+def _words(signer: dict[str, str]) -> str:
+    if "key" in signer:
+        return f"key {signer['fingerprint']}"
+    repository_note = f", for runs of {signer['repository']}" if "repository" in signer else ""
+    return f"{signer['subject']} at {signer['issuer']}, root {signer['trustedRoot']}{repository_note}"

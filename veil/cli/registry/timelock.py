@@ -102,19 +102,19 @@ def changes(output: str, directory: Path) -> None:
         from veil.chain.governance.timelock_queue import shown
 
         async with registry(directory, None) as chain:
-            found, now_s = await upgrades.scheduled(chain, first_block(directory)), await upgrades.now_s_of(chain)
-            return [{**shown(one, chain.registry), "ready": one.ready_at_s <= now_s} for one in found]
+            operations, now_s = await upgrades.scheduled(chain, first_block(directory)), await upgrades.now_s_of(chain)
+            return [{**shown(operation, chain.registry), "ready": operation.ready_at_s <= now_s} for operation in operations]
 
-    found = asyncio.run(read())
+    entries = asyncio.run(read())
     if output == "json":
-        click.echo(json.dumps(found, indent=2))
+        click.echo(json.dumps(entries, indent=2))
         return
-    for number, one in enumerate(found):
+    for number, entry in enumerate(entries):
         if number:
             click.echo()
-        when = "now: `veil registry execute OPERATION`" if one.pop("ready") else f"from {one['readyAt']} on"
-        print_fields({"operation": one["operation"], "does": one["does"], "may be done": when})
-    if not found:
+        when = "now: `veil registry execute OPERATION`" if entry.pop("ready") else f"from {entry['readyAt']} on"
+        print_fields({"operation": entry["operation"], "does": entry["does"], "may be done": when})
+    if not entries:
         click.echo("nothing is scheduled", err=True)
 
 

@@ -1,4 +1,4 @@
-"""Implements `veil namespace rights transfer`: offering a namespace to a new owner, and accepting it."""
+"""Implements `veil namespace rights transfer`, which offers a namespace to a new owner, or accepts it."""
 
 import asyncio
 import shlex
@@ -45,8 +45,8 @@ class _Transfer:
     @property
     def accepting(self) -> str:
         """Returns the command that accepts the offer."""
-        named = f"--role {shlex.quote(self.role)}" if self.role else self.owner
-        return f"veil namespace rights transfer {self.namespace} {named}"
+        new_owner = f"--role {shlex.quote(self.role)}" if self.role else self.owner
+        return f"veil namespace rights transfer {self.namespace} {new_owner}"
 
 
 @click.command(short_help="offer or accept a namespace")
@@ -71,20 +71,20 @@ def transfer(namespace: str, account: "Address | None", role: str | None, output
 
     if (account is None) == (not role):
         raise ConfigInvalid("name exactly one new owner", hint="name an account, or a role with --role")
-    wanted = _Transfer(namespace, account or role_address(role_id(role or "")), role)
+    request = _Transfer(namespace, account or role_address(role_id(role or "")), role)
     with names_in_errors(namespace):
-        fields = asyncio.run(_transfer(wanted, **how))
+        fields = asyncio.run(_transfer(request, **how))
     show_change(fields, output)
     if fields["state"] == "Offered" and output != "json":
         click.echo(
-            f"this is only an offer. {f'A holder of {role}' if role else account} accepts it: `{wanted.accepting}`\n"
+            f"this is only an offer. {f'A holder of {role}' if role else account} accepts it: `{request.accepting}`\n"
             "a multisig adds --print-call --from ITS_ADDRESS, and the registry's timelock --timelock",
             err=True,
         )
 
 
 async def _transfer(
-    wanted: _Transfer,
+    request: _Transfer,
     *,
     accept_with: Path | str | None,
     timelock: bool,
@@ -94,42 +94,42 @@ async def _transfer(
 ) -> dict[str, Any]:
     check_accept_with(accept_with, is_scheduled=timelock and not execute)
     async with registry(directory, keystore) as chain:
-        before = await chain.namespace_owner(wanted.where)
-        withdraws = before.address == wanted.owner and await chain.offered_owner(wanted.where) is not None
-        if not (wanted.role or execute or await chain.asks_consent()):
-            await check_used(chain.endpoints, wanted.owner)
-        await announce(chain, wanted.owner, wanted.accepting)
+        old_owner = await chain.namespace_owner(request.where)
+        withdraws = old_owner.address == request.owner and await chain.offered_owner(request.where) is not None
+        if not (request.role or execute or await chain.asks_consent()):
+            await check_used(chain.endpoints, request.owner)
+        await announce(chain, request.owner, request.accepting)
         scheduled = {}
         if timelock or execute:
-            scheduled = await _by_timelock(chain, wanted, execute)
+            scheduled = await _by_timelock(chain, request, execute)
         else:
-            await _send(chain, wanted)
-        if accept_with is not None and await chain.offered_owner(wanted.where) == wanted.owner:
-            async with registry(directory, accept_with) as accepting:
-                await _send(accepting, wanted)
-        owner, offered = await chain.namespace_owner(wanted.where), await chain.offered_owner(wanted.where)
+            await _send(chain, request)
+        if accept_with is not None and await chain.offered_owner(request.where) == request.owner:
+            async with registry(directory, accept_with) as new_owner_chain:
+                await _send(new_owner_chain, request)
+        owner, offered = await chain.namespace_owner(request.where), await chain.offered_owner(request.where)
     state = {"state": "Offered", "offeredTo": offered} if offered else {"state": "Withdrawn" if withdraws else "Done"}
-    role = {"role": wanted.role} if wanted.role else {}
-    return {"namespace": wanted.namespace, "owner": owner.address, **role, **(scheduled or state)}
+    role = {"role": request.role} if request.role else {}
+    return {"namespace": request.namespace, "owner": owner.address, **role, **(scheduled or state)}
 
 
-async def _send(chain: "RegistryChain", wanted: _Transfer) -> None:
+async def _send(chain: "RegistryChain", request: _Transfer) -> None:
     from veil.chain.records import role_id
 
-    if wanted.role:
-        await chain.set_namespace_owner_role(wanted.where, role_id(wanted.role))
+    if request.role:
+        await chain.set_namespace_owner_role(request.where, role_id(request.role))
     else:
-        await chain.set_namespace_owner(wanted.where, wanted.owner)
+        await chain.set_namespace_owner(request.where, request.owner)
 
 
-async def _by_timelock(chain: "RegistryChain", wanted: _Transfer, execute: bool) -> dict[str, str]:
+async def _by_timelock(chain: "RegistryChain", request: _Transfer, execute: bool) -> dict[str, str]:
     """Schedules the call and returns its fields, or executes it and returns none."""
     from veil.chain.governance.upgrades import call_by_timelock
     from veil.chain.records import role_id
 
-    if wanted.role:
-        call = chain.encode("setNamespaceOwnerRole", wanted.where, role_id(wanted.role))
+    if request.role:
+        call = chain.encode("setNamespaceOwnerRole", request.where, role_id(request.role))
     else:
-        call = chain.encode("setNamespaceOwner", wanted.where, wanted.owner)
-    operation = await call_by_timelock(chain, call, f"transfer of {wanted.namespace}", execute=execute)
+        call = chain.encode("setNamespaceOwner", request.where, request.owner)
+    operation = await call_by_timelock(chain, call, f"transfer of {request.namespace}", execute=execute)
     return {} if execute else change_fields(operation, executed=False)

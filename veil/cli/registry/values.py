@@ -23,8 +23,8 @@ class _Address(click.ParamType["Address"]):
         from veil.types import Address
 
         if not is_address(value):
-            found_in = "`veil get nodes -o yaml` has each node's as `operator`"
-            self.fail(f"{value!r} is not an account: 0x and 40 hexadecimal digits; {found_in}", param, ctx)
+            hint = "`veil get nodes -o yaml` has each node's as `operator`"
+            self.fail(f"{value!r} is not an account: 0x and 40 hexadecimal digits; {hint}", param, ctx)
         return Address(to_checksum_address(value))
 
 
@@ -38,12 +38,12 @@ class _Accounts(click.ParamType["tuple[Address, ...]"]):
 
         if isinstance(value, tuple):
             return value
-        found = tuple(_Address().convert(one.strip(), param, ctx) for one in value.split(","))
-        if twice := next((one for one in found if found.count(one) > 1), None):
-            self.fail(f"{twice} is named twice, and has one vote", param, ctx)
-        if len(found) > VOTERS_MAX:
-            self.fail(f"{len(found)} accounts, at most {VOTERS_MAX} at first; admit the others later by a vote", param, ctx)
-        return found
+        accounts = tuple(_Address().convert(word.strip(), param, ctx) for word in value.split(","))
+        if duplicate := next((account for account in accounts if accounts.count(account) > 1), None):
+            self.fail(f"{duplicate} is named twice, and has one vote", param, ctx)
+        if len(accounts) > VOTERS_MAX:
+            self.fail(f"{len(accounts)} accounts, at most {VOTERS_MAX} at first; admit the others later by a vote", param, ctx)
+        return accounts
 
 
 class _Peer(click.ParamType["PeerId"]):
@@ -90,12 +90,12 @@ class _Digest(click.ParamType["Digest"]):
         from veil.types import Digest
 
         try:
-            found = bytes.fromhex(str(value).removeprefix("0x"))
+            raw = bytes.fromhex(str(value).removeprefix("0x"))
         except ValueError:
-            found = b""
-        if len(found) != 32:
+            raw = b""
+        if len(raw) != 32:
             self.fail(f"{value!r} is not a digest: 64 hexadecimal digits", param, ctx)
-        return Digest(found)
+        return Digest(raw)
 
 
 class _Signature(click.ParamType[bytes]):
@@ -106,10 +106,10 @@ class _Signature(click.ParamType[bytes]):
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> bytes:
         account, _, signature = str(value).rpartition(":")
         try:
-            said = bytes.fromhex(signature.removeprefix("0x"))
+            raw = bytes.fromhex(signature.removeprefix("0x"))
         except ValueError:
             self.fail(f"{value!r} is not a signature: hexadecimal digits, for a contract 0xACCOUNT:0x…", param, ctx)
-        return bytes.fromhex(ADDRESS.convert(account, param, ctx).removeprefix("0x")) + said if account else said
+        return bytes.fromhex(ADDRESS.convert(account, param, ctx).removeprefix("0x")) + raw if account else raw
 
 
 class _Content(click.ParamType[bytes]):

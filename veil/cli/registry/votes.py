@@ -59,8 +59,8 @@ def propose(
         calls = votes.calls_of(file) if file is not None else []
         async with registry(directory, keystore) as chain:
             await check_used(chain.endpoints, *admitted)
-            made = await votes.propose(chain, first_block(directory), calls, reason, admitted=admitted, expelled=expelled)
-            return _shown(made, chain.registry)
+            proposal = await votes.propose(chain, first_block(directory), calls, reason, admitted=admitted, expelled=expelled)
+            return _shown(proposal, chain.registry)
 
     _show(asyncio.run(act()), output)
 
@@ -75,18 +75,18 @@ def proposals(output: str, directory: Path) -> None:
         from veil.chain.governance import votes
 
         async with registry(directory, None) as chain:
-            found = await votes.proposals(chain, first_block(directory))
-            return [{**_shown(one, chain.registry), "state": state, "votes": tally} for one, state, tally in found]
+            results = await votes.proposals(chain, first_block(directory))
+            return [{**_shown(proposal, chain.registry), "state": state, "votes": tally} for proposal, state, tally in results]
 
-    found = asyncio.run(read())
+    entries = asyncio.run(read())
     if output == "json":
-        click.echo(json.dumps(found, indent=2))
+        click.echo(json.dumps(entries, indent=2))
         return
-    for number, one in enumerate(found):
+    for number, entry in enumerate(entries):
         if number:
             click.echo()
-        print_fields({**one, "votes": _said(one["votes"])})
-    if not found:
+        print_fields({**entry, "votes": _said(entry["votes"])})
+    if not entries:
         click.echo("nothing was proposed", err=True)
 
 
@@ -148,12 +148,14 @@ def governor(code: "Address | None", keystore: Path | str | None, directory: Pat
         from veil.chain.governance.unsigned import CallToMake, safe_batch
 
         async with registry(directory, keystore) as chain:
-            new, calls = await votes.replacement(chain, first_block(directory), code)
-            return new, safe_batch([CallToMake(one.to, one.data, 0) for one in calls], chain.chain_id, calls[0].to)
+            new_governor, calls = await votes.replacement(chain, first_block(directory), code)
+            return new_governor, safe_batch([CallToMake(call.to, call.data, 0) for call in calls], chain.chain_id, calls[0].to)
 
-    new, batch = asyncio.run(act())
+    new_governor, batch = asyncio.run(act())
     click.echo(json.dumps(batch, indent=2, ensure_ascii=False))
-    click.echo(f"{new} is this release's Governor. To vote on it: `veil registry propose FILE --reason … --dir …`", err=True)
+    click.echo(
+        f"{new_governor} is this release's Governor. To vote on it: `veil registry propose FILE --reason … --dir …`", err=True
+    )
 
 
 def _shown(proposal: "Proposal", registry_address: str) -> dict[str, Any]:

@@ -1,1 +1,1 @@
-"""The commands that sign people in and out, and that give programs their tokens."""
+"""Holds the commands that sign people in and out, and that give programs their tokens."""

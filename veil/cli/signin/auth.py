@@ -84,22 +84,22 @@ def can_i(
     if (verb or subresource) if lists else not resource:
         raise click.UsageError("Give a verb and a resource, or --list.")
     where = "" if all_namespaces else connection.namespace(namespace)
-    other = _acting_as(connection, user, groups) if user or groups else ()
+    as_headers = _impersonation_headers(connection, user, groups) if user or groups else ()
     if lists:
-        _print_rules(_review(connection, f"{_REVIEWS}/selfsubjectrulesreviews", {"namespace": where}, other))
+        _print_rules(_review(connection, f"{_REVIEWS}/selfsubjectrulesreviews", {"namespace": where}, as_headers))
         return
     if resource.startswith("/"):
         spec = {"nonResourceAttributes": {"verb": verb, "path": resource}}
     else:
-        spec = {"resourceAttributes": {"verb": verb, "namespace": where, "subresource": subresource, **_named(resource)}}
-    answer = _review(connection, f"{_REVIEWS}/selfsubjectaccessreviews", spec, other)
+        spec = {"resourceAttributes": {"verb": verb, "namespace": where, "subresource": subresource, **_attributes_of(resource)}}
+    answer = _review(connection, f"{_REVIEWS}/selfsubjectaccessreviews", spec, as_headers)
     click.echo("yes" if answer["allowed"] else f"no - {answer['reason']}")
     if not answer["allowed"]:
         click.get_current_context().exit(1)
 
 
-def _acting_as(connection: NodeConnection, user: str, groups: tuple[str, ...]) -> tuple[tuple[str, str], ...]:
-    """Returns the headers. Raises ConfigInvalid if the node ignores them: it would answer for the sender."""
+def _impersonation_headers(connection: NodeConnection, user: str, groups: tuple[str, ...]) -> tuple[tuple[str, str], ...]:
+    """Returns the headers that impersonate a user. Raises ConfigInvalid if the node ignores them: it would answer for the sender."""
     if not all(name and name.isprintable() for name in (user, *groups)):
         raise ConfigInvalid("--as and --as-group need printable names, and --as-group needs --as", hint="add --as USER")
     headers = (("Impersonate-User", user), *(("Impersonate-Group", group) for group in groups))
@@ -108,16 +108,18 @@ def _acting_as(connection: NodeConnection, user: str, groups: tuple[str, ...]) -
     return headers
 
 
-def _named(text: str) -> dict[str, str]:
-    """Raises ConfigInvalid for an unknown kind."""
+def _attributes_of(text: str) -> dict[str, str]:
+    """Returns the group, resource and name that ``text`` means. Raises ConfigInvalid for an unknown kind."""
     from veil.client.kinds import NEEDLESS, ROLES, find
 
     word, _, name = text.partition("/")
     if "." in word:
         plural, _, group = word.partition(".")
         return {"group": group, "resource": plural, "name": name}
-    found = next((one for one in (*ROLES, *NEEDLESS) if word.lower() in (one.plural, one.kind.lower())), None) or find(word)
-    return {"group": found.group, "resource": found.plural, "name": name}
+    resource = next((kind for kind in (*ROLES, *NEEDLESS) if word.lower() in (kind.plural, kind.kind.lower())), None) or find(
+        word
+    )
+    return {"group": resource.group, "resource": resource.plural, "name": name}
 
 
 def _print_rules(status: Any) -> None:

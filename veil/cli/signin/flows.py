@@ -20,7 +20,7 @@ from veil.errors import DeadlineExceeded, Unavailable, VeilError, WireInvalid
 from veil.output.printable import printable
 
 SLOWER_S = 5
-"""Source: RFC 8628, section 3.5."""
+"""How much longer the pause gets after each slow_down. Source: RFC 8628, section 3.5."""
 
 T = TypeVar("T")
 
@@ -62,7 +62,7 @@ def by_device_code(node: KubeConfig, sleep: Callable[[float], None] = time.sleep
 
 
 def _post(node: KubeConfig, path: str, body: object, kind: type[T]) -> T:
-    """Each request has its own connection: a person takes longer than the node keeps one."""
+    """Posts ``body`` on a new connection, because a person takes longer to sign in than the node keeps one open."""
     with BlockingClient(node) as client:
         answer = client.send(Call(method="POST", path=path, body=msgspec.json.encode(body)))
     try:

@@ -1,4 +1,4 @@
-"""Implements `veil login`: a session at a node, and a kubeconfig with its token."""
+"""Implements `veil login`, which starts a session at a node, and writes its token into a kubeconfig."""
 
 import os
 import re
@@ -62,11 +62,11 @@ def login(
     server = _server(url or connection.config().server)
     _refuse_shared(path)
     name = f"login@{server.removeprefix('https://')}"
-    known = kubeconfig.of_server(path, server, name)
-    node = kubeconfig.KubeConfig(server=server, ca_pem=trusted_authority(server, fingerprint, known))
+    known_config = kubeconfig.of_server(path, server, name)
+    node = kubeconfig.KubeConfig(server=server, ca_pem=trusted_authority(server, fingerprint, known_config))
     by_code = not (port or flows.has_browser(os.environ)) if device is None else device
     session = flows.by_device_code(node) if by_code else flows.by_browser(node, port)
-    namespace = namespace or (known or node).namespace
+    namespace = namespace or (known_config or node).namespace
     kubeconfig.add(path, name, replace(node, token=Secret(session.token.encode()), namespace=namespace))
     click.echo(printable(f"signed in as {session.user} until {session.expires}; groups: {', '.join(session.groups) or 'none'}"))
     for warning in session.warnings:
@@ -75,14 +75,17 @@ def login(
 
 
 def _server(url: str) -> str:
-    found = _SERVER.fullmatch(url.lower())
-    if found is None or int(found[2] or 0) > 65535:
+    match = _SERVER.fullmatch(url.lower())
+    if match is None or int(match[2] or 0) > 65535:
         raise ConfigInvalid(f"{url!r} is not the address of a node's API", hint="for example https://node-1.example.org:6443")
-    return f"https://{found[1]}"
+    return f"https://{match[1]}"
 
 
 def _refuse_shared(path: Path) -> None:
-    """A node and `veil dev` write their kubeconfigs anew, and link the default one to them."""
+    """Raises ConfigInvalid for a link or a node's own kubeconfig.
+
+    A node and `veil dev` rewrite their kubeconfigs, and link the default one to them.
+    """
     if path.is_symlink() or path.match("api/kubeconfig"):
         raise ConfigInvalid(
             f"{path} is a link or a node's own kubeconfig",

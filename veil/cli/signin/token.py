@@ -1,4 +1,4 @@
-"""Implements `veil token`: tokens for programs, each with one role and an end."""
+"""Implements `veil token`, which manages tokens for programs. Each has one role and an expiry."""
 
 from dataclasses import replace
 from urllib.parse import quote
@@ -47,15 +47,15 @@ def create(
     wish = TokenWish(role, "" if all_namespaces else namespace, round(min(parse_duration(expires), 2**53)), name)
     if output == "kubeconfig" and connection.config().socket is not None:
         raise ConfigInvalid("the node's socket asks for no token", hint="use a kubeconfig with the node's https:// address")
-    made = _send(connection, Call(method="POST", path=TOKENS, body=msgspec.json.encode(wish)))
+    answer = _send(connection, Call(method="POST", path=TOKENS, body=msgspec.json.encode(wish)))
     if output == "kubeconfig":
-        config = replace(connection.config(), token=Secret(made["token"].encode()), plugin=None, namespace=namespace)
-        click.echo(kubeconfig.dump({made["name"]: config}, made["name"]), nl=False)
+        config = replace(connection.config(), token=Secret(answer["token"].encode()), plugin=None, namespace=namespace)
+        click.echo(kubeconfig.dump({answer["name"]: config}, answer["name"]), nl=False)
     elif output:
-        click.echo(dump(made, output))
+        click.echo(dump(answer, output))
     else:
-        click.echo(printable(made["token"]))
-        click.echo(printable(f"token {made['name']} expires at {made['expires']}; it is shown only now"), err=True)
+        click.echo(printable(answer["token"]))
+        click.echo(printable(f"token {answer['name']} expires at {answer['expires']}; it is shown only now"), err=True)
 
 
 @token.command("list", short_help="list tokens and sessions")
@@ -63,13 +63,20 @@ def create(
 @click.pass_obj
 def list_tokens(connection: NodeConnection, output: str | None) -> None:
     """List the tokens and people's sessions that you may revoke."""
-    listed = _send(connection, Call(method="GET", path=TOKENS))
+    answer = _send(connection, Call(method="GET", path=TOKENS))
     rows = [
-        [one["name"], one["user"], one["role"], one["namespace"] or (one["role"] and "(all)"), one["createdBy"], one["expires"]]
-        for one in listed["items"]
+        [
+            item["name"],
+            item["user"],
+            item["role"],
+            item["namespace"] or (item["role"] and "(all)"),
+            item["createdBy"],
+            item["expires"],
+        ]
+        for item in answer["items"]
     ]
     if output:
-        click.echo(dump(listed, output))
+        click.echo(dump(answer, output))
     elif rows:
         click.echo("\n".join(columns(["NAME", "USER", "ROLE", "NAMESPACE", "CREATED BY", "EXPIRES"], rows)))
     else:

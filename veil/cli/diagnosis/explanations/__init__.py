@@ -24,7 +24,7 @@ SILENT = Explanation(
     "This node has no report on it yet.",
     "Wait. If this persists, ask a home node of the namespace, and run `veil doctor`.",
 )
-"""This explains what has no reason yet."""
+"""Explains an object that has no reason yet."""
 
 _PHASES: dict[str, Explanation] = {
     "Pending": SILENT,
@@ -34,7 +34,7 @@ _PHASES: dict[str, Explanation] = {
     "Running": Explanation(Cause.WELL, "It runs.", "Nothing."),
     "Succeeded": Explanation(Cause.WELL, "It succeeded.", "Nothing."),
 }
-"""Holds what a condition has in place of a reason while there is none to give."""
+"""Explains the phases, which a condition shows while it has no reason to give."""
 
 EXPLANATIONS: dict[str, Explanation] = (
     {reason: Explanation(*words) for reason, words in (PLACING | RULES | DECLINED | RUNNING | SERVICES | SOURCES | HELD).items()}
@@ -56,5 +56,5 @@ UNKNOWN = Explanation(
 
 
 def explanation(reason: str) -> Explanation:
-    """Returns the words for ``reason``; those of :data:`SILENT` for an empty one, of :data:`UNKNOWN` for an unknown one."""
+    """Returns the explanation of ``reason``: :data:`SILENT` if it is empty, and :data:`UNKNOWN` if it is unknown."""
     return EXPLANATIONS.get(reason, UNKNOWN) if reason else SILENT

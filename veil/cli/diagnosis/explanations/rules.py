@@ -1,4 +1,4 @@
-"""Explains what comes of a workload's rules for its replicas: all at once, apart, or only as a question."""
+"""Explains the reasons that come from a workload's rules: replicas that start together, replicas kept apart, and trials."""
 
 from veil.cli.diagnosis.explanations.causes import Cause
 

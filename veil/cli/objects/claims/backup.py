@@ -1,4 +1,4 @@
-"""`veil backup`: lists the backups of a claim, and makes one now."""
+"""Implements `veil backup`, which lists the backups of a claim, and makes one now."""
 
 import time
 from collections.abc import Iterator
@@ -16,7 +16,7 @@ from veil.output.printable import printable
 if TYPE_CHECKING:
     from veil.client.kinds import Obj
 
-_OF = {False: "this", True: "earlier", None: "unknown"}
+_CLAIM_COLUMN = {False: "this", True: "earlier", None: "unknown"}
 
 
 @click.group(cls=CommandGroup)
@@ -54,7 +54,10 @@ def list_copies(connection: NodeConnection, claim: str, output: str, namespace: 
     if output != "text":
         click.echo(dump(report, output))
         return
-    rows = [(one["id"][:8], one["time"], _size(one), _OF[one.get("ofEarlierClaim")], _data(one)) for one in report["items"]]
+    rows = [
+        (copy["id"][:8], copy["time"], _size(copy), _CLAIM_COLUMN[copy.get("ofEarlierClaim")], _data(copy))
+        for copy in report["items"]
+    ]
     click.echo(
         "\n".join(columns(("ID", "TIME", "SIZE", "CLAIM", "DATA"), rows)) if rows else f"There is no backup of {report['claim']}."
     )
@@ -95,21 +98,21 @@ def now(connection: NodeConnection, claim: str, output: str, timeout: str, names
     from veil.errors import Refused
 
     where, name, check_time = connection.namespace(namespace), claim_named(claim), until(timeout, "the backup")
-    with connection.client() as client, steps() as tell:
+    with connection.client() as client, steps() as show_step:
         report = client.send(backups.copy_now(where, name))
         while (job := report["copying"]) and not job["done"]:
-            tell(job["step"])
+            show_step(job["step"])
             check_time()
             time.sleep(POLL_S)
             report = client.send(backups.report(where, name))
     if not job or job["error"] or not report["items"]:
-        why = job["error"] if job else "the node restarted meanwhile"
-        raise Refused(f"no backup of {name} was recorded: {why}", hint=f"`veil backup list pvc/{name}` shows the backups")
+        reason = job["error"] if job else "the node restarted meanwhile"
+        raise Refused(f"no backup of {name} was recorded: {reason}", hint=f"`veil backup list pvc/{name}` shows the backups")
     for note in job["notes"]:
         print_warning(note)
     newest = report["items"][-1]
     if newest.get("emptied"):
-        see = in_namespace(f"see `veil backup list pvc/{name}`", namespace)
-        print_warning(f"this backup is {_data(newest)}, and an older one is not: {see}")
-    said = printable(f"persistentvolumeclaim/{name} copied: {newest['id'][:8]} of {newest['time']}")
-    click.echo(said if output == "text" else dump(report, output))
+        hint = in_namespace(f"see `veil backup list pvc/{name}`", namespace)
+        print_warning(f"this backup is {_data(newest)}, and an older one is not: {hint}")
+    message = printable(f"persistentvolumeclaim/{name} copied: {newest['id'][:8]} of {newest['time']}")
+    click.echo(message if output == "text" else dump(report, output))

@@ -1,4 +1,4 @@
-"""`veil backup` and `veil restore` name a claim, wait for a job and show its steps in the same way."""
+"""Holds what `veil backup` and `veil restore` share: how they name a claim, wait for a job and show its steps."""
 
 import sys
 import time
@@ -32,10 +32,10 @@ def claim_named(word: str) -> str:
 
 def until(timeout: str, what: str) -> Callable[[], None]:
     """Returns a check that raises DeadlineExceeded once ``timeout`` is over."""
-    most_s, began_s = parse_duration(timeout), time.monotonic()
+    limit_s, began_s = parse_duration(timeout), time.monotonic()
 
     def check() -> None:
-        if most_s and time.monotonic() - began_s > most_s:
+        if limit_s and time.monotonic() - began_s > limit_s:
             raise DeadlineExceeded(f"{what} has not ended after {timeout}", hint="it goes on: see `veil backup list`")
 
     return check
@@ -43,10 +43,10 @@ def until(timeout: str, what: str) -> Callable[[], None]:
 
 @contextmanager
 def steps() -> Iterator[Callable[[str], None]]:
-    """Shows the present step on a terminal. Elsewhere each new step is a line on the standard error."""
+    """Yields a function that shows the present step on a terminal. Elsewhere it prints each new step on standard error."""
     last = ""
 
-    def tell(step: str) -> None:
+    def show_step(step: str) -> None:
         nonlocal last
         if step and step != last:
             last = step
@@ -55,4 +55,4 @@ def steps() -> Iterator[Callable[[str], None]]:
                 click.echo(printable(step), err=True)
 
     with progress("starting") as show:
-        yield tell
+        yield show_step

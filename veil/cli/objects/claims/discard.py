@@ -1,4 +1,4 @@
-"""`veil discard`: lets a new claim start empty, though a node holds the data of a deleted one of its name."""
+"""Implements `veil discard`, which lets a new claim start empty, though a node holds the data of a deleted one of its name."""
 
 import click
 
@@ -33,6 +33,6 @@ def discard(connection: NodeConnection, claim: str, output: str, namespace: str)
             raise Conflict(
                 f"the claim {name} waits for nothing, and keeps its data", hint=f"`veil describe pvc/{name}` shows its state"
             )
-        changed = client.patch(CLAIMS, name, {"metadata": {"labels": {STARTS_EMPTY: live["metadata"]["uid"]}}}, where)
-    said = f"persistentvolumeclaim/{name} starts without the data of an earlier claim"
-    click.echo(said if output == "text" else dump(changed, output))
+        updated_claim = client.patch(CLAIMS, name, {"metadata": {"labels": {STARTS_EMPTY: live["metadata"]["uid"]}}}, where)
+    message = f"persistentvolumeclaim/{name} starts without the data of an earlier claim"
+    click.echo(message if output == "text" else dump(updated_claim, output))

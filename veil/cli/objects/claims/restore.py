@@ -1,4 +1,4 @@
-"""`veil restore`: replaces a claim's data with one of its backups, on another node if its own is gone."""
+"""Implements `veil restore`, which replaces a claim's data with one of its backups, on another node if its own is gone."""
 
 import sys
 import time
@@ -73,18 +73,18 @@ def restore(
         raise ConfigInvalid("--cancel stops the restore that is running, and takes neither --at nor --yes", hint="leave them out")
     where, name, check_time = connection.namespace(namespace), claim_named(claim), until(timeout, "the restore")
     with connection.client() as client:
-        report = client.send(backups.cancel_restore(where, name)) if cancel else _ordered(client, where, name, at, yes=yes)
+        report = client.send(backups.cancel_restore(where, name)) if cancel else _order_restore(client, where, name, at, yes=yes)
         try:
             report = _ended(client, report, check_time)
         except KeyboardInterrupt:
-            going_on = "the restore is still being cancelled" if cancel else f"the restore goes on. {_how_to_cancel(where, name)}"
-            click.echo(f"interrupted: {going_on}", err=True)
+            state = "the restore is still being cancelled" if cancel else f"the restore goes on. {_how_to_cancel(where, name)}"
+            click.echo(f"interrupted: {state}", err=True)
             raise
-    lines = _cancelled(report) if cancel else _restored(report)
+    lines = _cancelled_lines(report) if cancel else _restored_lines(report)
     click.echo("\n".join(map(printable, lines)) if output == "text" else dump(report, output))
 
 
-def _ordered(client: "BlockingClient", where: str, name: str, at: str, *, yes: bool) -> "Obj":
+def _order_restore(client: "BlockingClient", where: str, name: str, at: str, *, yes: bool) -> "Obj":
     """Orders the restore, and asks the person at a terminal if the node has doubts."""
     from veil.client import backups
 
@@ -99,7 +99,7 @@ def _ordered(client: "BlockingClient", where: str, name: str, at: str, *, yes: b
         raise
     if not click.confirm("Restore it anyway?", err=True):
         raise Refused(f"{name} was not restored", hint=f"`veil backup list pvc/{name}` shows the backups")
-    return _ordered(client, where, name, at, yes=True)
+    return _order_restore(client, where, name, at, yes=True)
 
 
 def _has_terminal() -> bool:
@@ -114,19 +114,19 @@ def _ended(client: "BlockingClient", report: "Obj", check_time: Callable[[], Non
     """Returns the report once its restore has ended."""
     from veil.client import backups
 
-    where, name, followed = report["namespace"], report["claim"], report["status"]["restore"]["id"]
-    with steps() as tell:
+    where, name, restore_id = report["namespace"], report["claim"], report["status"]["restore"]["id"]
+    with steps() as show_step:
         while report["status"]["restore"]["phase"] == "Restoring":
-            tell(report["restoreStep"] or "restoring")
+            show_step(report["restoreStep"] or "restoring")
             check_time()
             time.sleep(POLL_S)
             report = client.send(backups.report(where, name))
-            if (report["status"].get("restore") or {}).get("id") != followed:
+            if (report["status"].get("restore") or {}).get("id") != restore_id:
                 raise Conflict(f"another restore of {name} has followed this one", hint=f"see `veil get pvc {name} -o yaml`")
     return report
 
 
-def _restored(report: "Obj") -> list[str]:
+def _restored_lines(report: "Obj") -> list[str]:
     """Returns what to print. Raises Refused unless the data was replaced."""
     order = report["status"]["restore"]
     if order["phase"] != "Restored":
@@ -134,12 +134,12 @@ def _restored(report: "Obj") -> list[str]:
         raise Refused(f"{report['claim']} was not restored: {order['message']}", hint=hint)
     for note in order["notes"]:
         print_warning(note)
-    said = "persistentvolumeclaim/{} restored from {} of {}: {}".format
-    lines = [said(name, copy["id"][:8], copy["time"], order["message"]) for name, copy in order["copies"].items()]
+    format_line = "persistentvolumeclaim/{} restored from {} of {}: {}".format
+    lines = [format_line(name, copy["id"][:8], copy["time"], order["message"]) for name, copy in order["copies"].items()]
     return [*lines, "What was written after that time is not in it."]
 
 
-def _cancelled(report: "Obj") -> list[str]:
+def _cancelled_lines(report: "Obj") -> list[str]:
     """Returns what to print. Raises Refused unless the restore was stopped in time."""
     name, order = report["claim"], report["status"]["restore"]
     if order["phase"] == "Restored":

@@ -1,4 +1,4 @@
-"""`veil undelete`: takes the data of a deleted claim back."""
+"""Implements `veil undelete`, which takes the data of a deleted claim back."""
 
 import click
 
@@ -25,7 +25,7 @@ def undelete(connection: NodeConnection, claim: str, output: str, namespace: str
 
     where, name = connection.namespace(namespace), claim_named(claim)
     with connection.client() as client, progress(f"taking {name} back"):
-        back = client.send(claims.undelete(where, name))
-    node = back["status"].get("veilNode")
-    said = f"persistentvolumeclaim/{name} has its data again" + (f", on {node}" if node else "")
-    click.echo(said if output == "text" else dump(back, output))
+        claim_object = client.send(claims.undelete(where, name))
+    node = claim_object["status"].get("veilNode")
+    message = f"persistentvolumeclaim/{name} has its data again" + (f", on {node}" if node else "")
+    click.echo(message if output == "text" else dump(claim_object, output))
