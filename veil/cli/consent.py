@@ -148,12 +148,10 @@ def _check_not_lowered(epoch: "KeyEpoch", projection: "Projection", directory: P
     """Raises Conflict if one organisation can decrypt in ``epoch``, unless that is so in the node's last one."""
     from veil.node.epochs.consent_files import ConsentFiles
 
-    earlier = [acceptance for number, acceptance in sorted(ConsentFiles(directory).accepted().items()) if number < epoch.epoch]
+    earlier = [record for number, record in sorted(ConsentFiles(directory).accepted().items()) if number < epoch.epoch]
     if not earlier or to_decrypt(epoch, projection) > 1:
         return
-    last = fetched_epoch(
-        directory, Digest(([acceptance for acceptance in earlier if acceptance.was_active] or earlier)[-1].digest)
-    )
+    last = fetched_epoch(directory, Digest(([record for record in earlier if record.was_active] or earlier)[-1].digest))
     if last is None or to_decrypt(last, projection) > 1:
         before = f", where epoch {last.epoch} needs {to_decrypt(last, projection)}" if last is not None else ""
         raise Conflict(

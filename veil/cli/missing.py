@@ -32,12 +32,8 @@ class ObjectMissing(NotFound):
             names = [name for kind in self._kinds for name in _names(client, kind, self._namespace)]
             if not names and (missing := missing_namespace(client, self._namespace)):
                 return missing
-            other_namespaces = ", ".join(self._other_namespaces(client)[:NAMED_MAX])
-            return (
-                did_you_mean(self._name, names)
-                + (f"that name exists in namespace {other_namespaces}; " if other_namespaces else "")
-                + self.hint
-            )
+            others = ", ".join(self._other_namespaces(client)[:NAMED_MAX])
+            return did_you_mean(self._name, names) + (f"that name exists in namespace {others}; " if others else "") + self.hint
         return self.hint
 
     def _other_namespaces(self, client: BlockingClient) -> list[str]:

@@ -10,15 +10,12 @@ def backup_notes(workload: Obj, replica: int, claims: Iterable[Obj]) -> Iterator
     """Yields a line for each claim of the replica. ``claims`` are those of its namespace."""
     for claim in [candidate for candidate in claims if candidate["metadata"]["name"] in claims_of(workload, replica)]:
         name, namespace = claim["metadata"]["name"], claim["metadata"]["namespace"]
-        backup_status, option = (
-            (claim.get("status") or {}).get("veilBackup"),
-            "" if namespace == "default" else f" -n {namespace}",
-        )
-        if not backup_status:
+        backups, option = ((claim.get("status") or {}).get("veilBackup"), "" if namespace == "default" else f" -n {namespace}")
+        if not backups:
             yield f"this node knows of no backups of pvc/{name}"
-        elif (backup_status.get("restore") or {}).get("phase") == "Restoring":
+        elif (backups.get("restore") or {}).get("phase") == "Restoring":
             yield f"pvc/{name} is being restored: `veil backup list pvc/{name}{option}` shows how far that is"
-        elif newest := backup_status.get("newestCopyTime"):
+        elif newest := backups.get("newestCopyTime"):
             yield f"the newest backup of pvc/{name} is of {newest}. If its node is gone for good: veil restore pvc/{name}{option}"
         else:
             yield f"no backup of pvc/{name} is recorded: `veil backup list pvc/{name}{option}` asks the repository"

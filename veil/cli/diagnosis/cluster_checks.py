@@ -137,25 +137,21 @@ async def _check_priority_class(
     namespace: NamespaceObjects, settings: KubernetesSettings, name: str, options: str, judge: Callable[[Obj], tuple[Level, str]]
 ) -> CheckResult:
     """Checks a PriorityClass by a dry run of a pod, since a Role cannot allow reading the class itself."""
-    check, create_command = f"priority class {name}", f"kubectl create priorityclass {name} {options}"
+    check, command = f"priority class {name}", f"kubectl create priorityclass {name} {options}"
     try:
         try:
-            admitted_pod = await namespace.create(
-                PODS, _pod_of_class(name, NOTHING, settings), dry_run=True
-            )  # a full quota admits it
+            pod = await namespace.create(PODS, _pod_of_class(name, NOTHING, settings), dry_run=True)  # a full quota admits it
         except (Forbidden, InvalidInput):  # a LimitRange may have a minimum
-            admitted_pod = await namespace.create(PODS, _pod_of_class(name, SMALL, settings), dry_run=True)
+            pod = await namespace.create(PODS, _pod_of_class(name, SMALL, settings), dry_run=True)
     except (Forbidden, InvalidInput) as error:
         if "no PriorityClass with name" in error.message:
-            return CheckResult(check, Level.FAIL, "the cluster does not have it", f"have an administrator run: {create_command}")
+            return CheckResult(check, Level.FAIL, "the cluster does not have it", f"have an administrator run: {command}")
         if QUOTA_FULL in error.message:
             return CheckResult(check, Level.OK, "it is there")
         message = f"the cluster refuses pods of this class: {error.message}"
         return CheckResult(check, Level.FAIL, message, SHOW)
-    level, message = judge(admitted_pod["spec"])
-    return CheckResult(
-        check, level, message, "" if level is Level.OK else f"have an administrator delete it, and run: {create_command}"
-    )
+    level, message = judge(pod["spec"])
+    return CheckResult(check, level, message, "" if level is Level.OK else f"have an administrator delete it, and run: {command}")
 
 
 def _judge_instance_class(spec: Obj) -> tuple[Level, str]:

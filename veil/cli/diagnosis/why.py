@@ -74,7 +74,7 @@ def why(connection: NodeConnection, target: str | None, reason: str | None, outp
     if (target is None) == (reason is None):
         raise ConfigInvalid("name either an object or --reason", hint="`veil why hello-1-0`, `veil why wl/hello`")
     if target is None:
-        diagnoses = [_diagnose_reason(str(reason))]
+        diagnoses = [_of_reason(str(reason))]
         where = ""
     else:
         where = connection.namespace(namespace)
@@ -89,7 +89,7 @@ def why(connection: NodeConnection, target: str | None, reason: str | None, outp
         click.echo(in_namespace("\n\n".join("\n".join(_text(diagnosis, where)) for diagnosis in diagnoses), namespace))
 
 
-def _diagnose_reason(reason: str) -> Diagnosis:
+def _of_reason(reason: str) -> Diagnosis:
     from veil.errors import ConfigInvalid, did_you_mean
 
     reasons_by_lower_name = {name.lower(): name for name in EXPLANATIONS}
@@ -127,9 +127,7 @@ def _diagnoses(client: "BlockingClient", target: str, namespace: str) -> list[Di
         hint = "name an instance, workload/NAME, pvc/NAME, service/NAME, ingress/NAME or gitsource/NAME; or use `veil describe`"
         raise ConfigInvalid(f"`veil why` cannot explain {target!r}", hint=hint)
     if resource != WORKLOADS and (instance := instance_called(client, name, namespace)):
-        return _diagnose_departed_owner(client.find(WORKLOADS, instance["spec"]["workload"], namespace) or {}) or of_instance(
-            instance
-        )
+        return _of_departed(client.find(WORKLOADS, instance["spec"]["workload"], namespace) or {}) or of_instance(instance)
     workload = client.find(WORKLOADS, name, namespace) if resource != INSTANCES or not slash else None  # a single Pod is one
     if workload is None and target == "keys":
         return [of_keys(client.list(NODES)["items"])]
@@ -162,10 +160,10 @@ def of_workload(workload: Obj, instances: list[Obj]) -> list[Diagnosis]:
 
     It adds the workload's own conditions where no instance says more.
     """
-    if departed := _diagnose_departed_owner(workload):
+    if departed := _of_departed(workload):
         return departed
     if (workload.get("spec") or {}).get("trial"):
-        return _diagnose_trial(workload)
+        return _of_trial(workload)
     by_reason: dict[tuple[str, str], Diagnosis] = {}
     for instance in instances:
         for diagnosis in of_instance(instance):
@@ -192,7 +190,7 @@ def of_workload(workload: Obj, instances: list[Obj]) -> list[Diagnosis]:
     return diagnoses + list(by_reason.values())
 
 
-def _diagnose_departed_owner(workload: Obj) -> list[Diagnosis]:
+def _of_departed(workload: Obj) -> list[Diagnosis]:
     """Returns the one diagnosis of a workload whose organisation is no member: what its instances last reported is outdated."""
     placed = find_condition(workload, "Placed")
     return [_diagnosis("Workload", workload, "Placed", placed)] if placed.get("reason") == "OwnerDeparted" else []
@@ -202,7 +200,7 @@ def _needs_the_user(diagnosis: Diagnosis) -> bool:
     return diagnosis.cause not in (Cause.WELL, Cause.IN_PROGRESS)
 
 
-def _diagnose_trial(trial: Obj) -> list[Diagnosis]:
+def _of_trial(trial: Obj) -> list[Diagnosis]:
     """Returns a diagnosis that says that this is a trial, and one for why its search waits or found too few places."""
     from veil.cli.diagnosis.rule_notes import trial_message
 
@@ -361,8 +359,8 @@ def _workload_of(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> 
 
     name = diagnosis.subjects[0]
     if diagnosis.kind == "Instance":
-        found = client.find(INSTANCES, name, where) or {"spec": {}}
-        name = found["spec"].get("workload", "")
+        instance = client.find(INSTANCES, name, where) or {"spec": {}}
+        name = instance["spec"].get("workload", "")
     return client.find(WORKLOADS, name, where) or {}
 
 
@@ -418,14 +416,10 @@ def missing_notes(client: "BlockingClient", where: str, workload: Obj) -> Iterat
     from veil.client.kinds import CLAIMS, find
     from veil.manifest.references import references
 
-    for reference in dict.fromkeys(references((workload.get("spec") or {}).get("template") or {})):
-        if not reference.optional and client.find(find(reference.kind), reference.name, where) is None:
-            undelete_hint = (
-                f": if it was deleted, `veil undelete pvc/{reference.name}` takes it back"
-                if reference.kind == CLAIMS.kind
-                else ""
-            )
-            yield f"there is no {reference} in namespace {where}{undelete_hint}"
+    for ref in dict.fromkeys(references((workload.get("spec") or {}).get("template") or {})):
+        if not ref.optional and client.find(find(ref.kind), ref.name, where) is None:
+            hint = f": if it was deleted, `veil undelete pvc/{ref.name}` takes it back" if ref.kind == CLAIMS.kind else ""
+            yield f"there is no {ref} in namespace {where}{hint}"
 
 
 def data_notes(workload: Obj, replica: int, nodes: list[Obj]) -> Iterator[str]:
@@ -442,10 +436,10 @@ def data_notes(workload: Obj, replica: int, nodes: list[Obj]) -> Iterator[str]:
         status = node.get("status") or {}
         if is_at(place, parse_peer_id(status["peerID"])):
             reachable = find_condition(node, "Reachable")
-            unreached_note = (
+            note = (
                 "" if reachable.get("status") == "True" else f", which is not reached from here ({reachable.get('reason', '')})"
             )
-            yield f"its data is on {node['metadata']['name']}{unreached_note}: no other node can run it"
+            yield f"its data is on {node['metadata']['name']}{note}: no other node can run it"
             return
     if place:
         yield f"its data is on a node that has left (its peer ID ends with {place} in hexadecimal): no other node can run it"

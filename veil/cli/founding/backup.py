@@ -47,7 +47,7 @@ def backup(file: str, directory: Path) -> None:
     click.echo("it has no data of claims, neither yours nor guests' (docs/how-to/look-after-a-node.md#back-it-up)", err=True)
 
 
-def _check_target(path: Path, directory: Path, node_backup: "NodeBackup") -> None:
+def _check_target(path: Path, directory: Path, backup: "NodeBackup") -> None:
     from veil.node_backup.archive import NodeBackup
 
     if path.is_relative_to(directory.resolve()):
@@ -58,10 +58,7 @@ def _check_target(path: Path, directory: Path, node_backup: "NodeBackup") -> Non
         return
     if path.is_file():
         with suppress(InvalidInput):
-            if (
-                not (old := path.read_bytes())
-                or NodeBackup.from_bytes(old).entries["peer.key"] == node_backup.entries["peer.key"]
-            ):
+            if not (old := path.read_bytes()) or NodeBackup.from_bytes(old).entries["peer.key"] == backup.entries["peer.key"]:
                 return
     raise Conflict(f"{path} exists, and is no backup of this node", hint="name another file")
 

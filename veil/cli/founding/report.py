@@ -75,15 +75,11 @@ def own_node(nodes: list[Obj]) -> Obj:
 
 def unmet(node: Obj, kinds: Collection[str]) -> list[str]:
     """Returns the messages of those conditions that do not hold. Missing keys are explained by the ceremony that makes them."""
-    conditions = _conditions(node)
-    unmet_kinds = [kind for kind in kinds if kind in conditions and conditions[kind]["status"] != "True"]
-    if "KeysReady" in unmet_kinds and conditions.get("KeysRenewed", {}).get("reason") not in (
-        None,
-        "RenewalOff",
-        "RenewalNotDue",
-    ):
-        unmet_kinds = [*(kind for kind in unmet_kinds if kind not in OF_KEYS), "KeysRenewed"]
-    return [conditions[kind]["message"] or conditions[kind]["reason"] for kind in unmet_kinds]
+    by_kind = _conditions(node)
+    lacking = [kind for kind in kinds if kind in by_kind and by_kind[kind]["status"] != "True"]
+    if "KeysReady" in lacking and by_kind.get("KeysRenewed", {}).get("reason") not in (None, "RenewalOff", "RenewalNotDue"):
+        lacking = [*(kind for kind in lacking if kind not in OF_KEYS), "KeysRenewed"]
+    return [by_kind[kind]["message"] or by_kind[kind]["reason"] for kind in lacking]
 
 
 def _conditions(node: Obj) -> dict[str, StatusCondition]:

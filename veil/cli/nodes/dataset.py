@@ -112,20 +112,18 @@ def withdraw(name: str, what: str, note: str, output: str | None, directory: Pat
 
     what = what.rpartition("@")[2].lower()
     with _files(directory) as files:
-        approvals = files.approvals.withdraw(name, what, by=_user(), at_s=time.time(), note=note)
-        if approvals and not output:
-            click.echo(f"dataset/{name}: {len(approvals)} approval{'s' * (len(approvals) > 1)} withdrawn")
+        removed = files.approvals.withdraw(name, what, by=_user(), at_s=time.time(), note=note)
+        if removed and not output:
+            click.echo(f"dataset/{name}: {len(removed)} approval{'s' * (len(removed) > 1)} withdrawn")
         terms = files.read().get(name)
-    if terms is not None and {what, *(approval.program.digest for approval in approvals)} & (
-        terms.dataset.images | terms.dataset.owners
-    ):
+    if terms is not None and {what, *(entry.program.digest for entry in removed)} & (terms.dataset.images | terms.dataset.owners):
         raise ConfigInvalid(f"{files.rules} still approves it", hint="remove it there")
-    if not approvals:
+    if not removed:
         raise NotFound(f"dataset {name} has no approval of {what}", hint="`veil dataset list` shows the approvals")
-    if terms is not None and terms.dataset.signers and not approvals[0].owner:
+    if terms is not None and terms.dataset.signers and not removed[0].owner:
         print_warning("the image may still run if one of the dataset's signers has signed it")
     if output:
-        click.echo(dump({"dataset": name, "withdrawn": [approval_fields(approval) for approval in approvals]}, output))
+        click.echo(dump({"dataset": name, "withdrawn": [approval_fields(entry) for entry in removed]}, output))
 
 
 @dataset.command(short_help="show what has run on a dataset, and for whom")

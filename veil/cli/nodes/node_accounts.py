@@ -91,9 +91,7 @@ def _accepting(account: "Address", directory: Path) -> str:
 
 
 async def _hand_over(account: "Address", keystore: "Path | str | None", directory: Path) -> dict[str, Any]:
-    """Offers the node, accepts it or withdraws an offer, all by the same call of the registry. Returns the node as it is
-    afterwards.
-    """
+    """Offers the node, accepts it or withdraws an offer, all by the same call. Returns the node as it is afterwards."""
     from veil.chain.governance.unsigned import sender_of
     from veil.errors import Conflict
     from veil.identity import Identity

@@ -203,16 +203,14 @@ def _prune(connection: NodeConnection, spared: "list[Obj]", labels: str, dry_run
     with connection.client() as client:
         for resource, obj in list(left_over(client, spared, labels=labels, manager=MANAGER)):
             metadata = metadata_of(obj)
-            namespace = metadata.get("namespace", "")
+            where = metadata.get("namespace", "")
             if reason := why_kept(obj) or why_confirmed(obj):
                 program = "kubectl" if resource in ROLES else "veil"
-                command = f"{program} delete {resource.kind.lower()}/{metadata['name']}" + (
-                    f" -n {namespace}" if namespace else ""
-                )
+                command = f"{program} delete {resource.kind.lower()}/{metadata['name']}" + (f" -n {where}" if where else "")
                 print_warning(f"{resource.singular}/{metadata['name']} is not pruned, because {reason}: `{command}` deletes it")
                 continue
             if not dry_run_note:
-                client.delete(resource, metadata["name"], namespace, uid=metadata["uid"])
+                client.delete(resource, metadata["name"], where, uid=metadata["uid"])
             click.echo(f"{resource.singular}/{metadata['name']} pruned{dry_run_note}")
 
 

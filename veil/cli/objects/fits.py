@@ -65,7 +65,7 @@ def fits(
     manifests = with_effect(given_objects(files, kustomize, connection, namespace, recursive=recursive), None, namespace)
     selected_objects = filter(matching(labels=selector), (manifest.obj for manifest in manifests))
     objects = [in_namespace(obj, connection, namespace) for obj in selected_objects]
-    workloads, others = ([obj for obj in objects if (obj["kind"] in ASKED_KINDS) is wanted] for wanted in (True, False))
+    workloads, others = ([obj for obj in objects if (obj["kind"] in ASKED_KINDS) is is_workload] for is_workload in (True, False))
     if not workloads:
         raise ConfigInvalid(NO_WORKLOAD, hint=NO_WORKLOAD_HINT)
     claims, items = [obj for obj in others if obj["kind"] == "PersistentVolumeClaim"], list["Obj"]()

@@ -76,24 +76,24 @@ def get(
     """
     from veil.errors import ConfigInvalid
 
-    wanted = names_of((ALL,) if words == ("all",) else words, kind_needed=True)
-    refuse_beside_names(wanted, {"-l": selector, "--field-selector": fields})
+    targets = names_of((ALL,) if words == ("all",) else words, kind_needed=True)
+    refuse_beside_names(targets, {"-l": selector, "--field-selector": fields})
     where = "" if all_namespaces else connection.namespace(namespace)
-    if watch and len(wanted) > 1:
+    if watch and len(targets) > 1:
         raise ConfigInvalid("only one kind or object can be watched", hint="leave out -w, or name one")
     query = ObjectQuery(where, selector, fields, sort_by)
     with connection.client() as client:
         if output in ("json", "yaml", "name") or str(output).startswith(JSONPATH):
-            _objects(client, wanted, query, str(output))
+            _objects(client, targets, query, str(output))
             if watch:
-                resource, name = wanted[0]
+                resource, name = targets[0]
                 for change in client.watch(resource, where, since="", labels=selector, fields=_by_name(name) or fields):
                     click.echo(_formatted(resource, change.object, str(output)))
             return
-        since, table_count = _tables(client, wanted, query, output == "wide", all_namespaces, no_headers)
+        since, table_count = _tables(client, targets, query, output == "wide", all_namespaces, no_headers)
         if watch:
             is_header_done = bool(table_count) or no_headers
-            _follow(client, wanted[0], query, since, output == "wide", all_namespaces, is_header_done)
+            _follow(client, targets[0], query, since, output == "wide", all_namespaces, is_header_done)
 
 
 class ObjectQuery(NamedTuple):

@@ -250,7 +250,9 @@ def given_objects(
         raise ConfigInvalid(error.message) from None
     if not objects:
         raise ConfigInvalid(f"{kustomize}: no object in it")
-    return _with_stored_draws(objects, connection, where) if connection and any(given.random for given in objects) else objects
+    return (
+        _with_stored_draws(objects, connection, where) if connection and any(manifest.random for manifest in objects) else objects
+    )
 
 
 def _stored_contents(connection: NodeConnection | None, namespace: str) -> "dict[str, Obj]":

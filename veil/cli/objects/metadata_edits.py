@@ -11,8 +11,7 @@ if TYPE_CHECKING:
 
 
 def mark(connection: NodeConnection, words: tuple[str, ...], field: str, *, done: str, overwrite: bool, namespace: str) -> None:
-    """Changes ``field`` of the metadata of all objects that ``words`` name, or of none. ``done`` is the verb that is printed for
-    each.
+    """Changes ``field`` of the metadata of all objects that ``words`` name, or of none. It prints the verb ``done`` for each.
 
     Raises ConfigInvalid for words that name no object or no change, and Conflict if a key has another value already.
     """

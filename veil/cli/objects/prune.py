@@ -15,8 +15,7 @@ SEARCHED = tuple(resource for resource in _WRITTEN if resource.namespaced)
 def left_over(client: BlockingClient, applied: Iterable[Obj], *, labels: str, manager: str) -> Iterator[tuple[Resource, Obj]]:
     """Yields the objects with these ``labels`` that ``manager`` applied earlier and that ``applied`` lacks, dependants first.
 
-    It searches the namespaces of ``applied``. ClusterRoles and their bindings are in no namespace, so only ``labels`` select
-    them.
+    It searches the namespaces of ``applied``. ClusterRoles and their bindings have none, so only ``labels`` select them.
     """
     identities = set(map(identity_of, applied))
     namespaces = sorted({object_namespace for _, object_namespace, _ in identities if object_namespace})

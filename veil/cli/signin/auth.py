@@ -91,7 +91,7 @@ def can_i(
     if resource.startswith("/"):
         spec = {"nonResourceAttributes": {"verb": verb, "path": resource}}
     else:
-        spec = {"resourceAttributes": {"verb": verb, "namespace": where, "subresource": subresource, **_attributes_of(resource)}}
+        spec = {"resourceAttributes": {"verb": verb, "namespace": where, "subresource": subresource, **_named(resource)}}
     answer = _review(connection, f"{_REVIEWS}/selfsubjectaccessreviews", spec, as_headers)
     click.echo("yes" if answer["allowed"] else f"no - {answer['reason']}")
     if not answer["allowed"]:
@@ -99,7 +99,10 @@ def can_i(
 
 
 def _impersonation_headers(connection: NodeConnection, user: str, groups: tuple[str, ...]) -> tuple[tuple[str, str], ...]:
-    """Returns the headers that impersonate a user. Raises ConfigInvalid if the node ignores them: it would answer for the sender."""
+    """Returns the headers that impersonate a user.
+
+    Raises ConfigInvalid if the node ignores them, because it would then answer for the sender.
+    """
     if not all(name and name.isprintable() for name in (user, *groups)):
         raise ConfigInvalid("--as and --as-group need printable names, and --as-group needs --as", hint="add --as USER")
     headers = (("Impersonate-User", user), *(("Impersonate-Group", group) for group in groups))
@@ -108,7 +111,7 @@ def _impersonation_headers(connection: NodeConnection, user: str, groups: tuple[
     return headers
 
 
-def _attributes_of(text: str) -> dict[str, str]:
+def _named(text: str) -> dict[str, str]:
     """Returns the group, resource and name that ``text`` means. Raises ConfigInvalid for an unknown kind."""
     from veil.client.kinds import NEEDLESS, ROLES, find
 
@@ -116,10 +119,8 @@ def _attributes_of(text: str) -> dict[str, str]:
     if "." in word:
         plural, _, group = word.partition(".")
         return {"group": group, "resource": plural, "name": name}
-    resource = next((kind for kind in (*ROLES, *NEEDLESS) if word.lower() in (kind.plural, kind.kind.lower())), None) or find(
-        word
-    )
-    return {"group": resource.group, "resource": resource.plural, "name": name}
+    match = next((kind for kind in (*ROLES, *NEEDLESS) if word.lower() in (kind.plural, kind.kind.lower())), None) or find(word)
+    return {"group": match.group, "resource": match.plural, "name": name}
 
 
 def _print_rules(status: Any) -> None:
