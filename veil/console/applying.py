@@ -16,39 +16,42 @@ from veil.manifest.values.yaml_text import as_yaml
 from veil.types import Obj
 
 MANAGER = "veil"
-"""As `veil apply`, so that a manifest can be applied by either."""
+"""The same field manager as that of `veil apply`, so that both can apply the same manifest."""
 
 
 async def respond(request: web.Request, node: Upstream, namespace: str) -> web.Response:
-    """``done``, what became of each object, and ``errors``, a line for each. ``dryRun=All`` writes nothing."""
+    """Applies the manifests in the request's body. With ``dryRun=All`` it writes nothing.
+
+    The answer has ``done``, an entry for each object that was applied, and ``errors``, a line for each error.
+    """
     try:
         objects = read_given(await request.read(), "manifest", kinds=ANCHORED_KINDS)
     except ManifestInvalid as error:
-        return web.json_response({"done": [], "errors": [str(one) for one in error.errors]})
+        return web.json_response({"done": [], "errors": [str(field_error) for field_error in error.errors]})
     refusals = [error for ruling in rulings(objects) for error in (ruling.warnings if ruling.is_left_out else ruling.refusals)]
     if refusals:
         return web.json_response({"done": [], "errors": [str(error) for error in refusals]})
     dry_run = request.query.get("dryRun") == "All"
     done, errors = [], []
-    for given in sorted(objects, key=lambda one: ANCHORED_KINDS.index(one.obj["kind"])):
-        obj = _in_namespace(given.obj, namespace)
-        name = f"{printed_kind(given.written_as) or of_object(obj).singular}/{obj['metadata']['name']}"
+    for manifest in sorted(objects, key=lambda manifest: ANCHORED_KINDS.index(manifest.obj["kind"])):
+        obj = _in_namespace(manifest.obj, namespace)
+        name = f"{printed_kind(manifest.written_as) or of_object(obj).singular}/{obj['metadata']['name']}"
         try:
-            problem = await _apply(obj, given.written_as, node, source=request.remote or "", dry_run=dry_run)
+            problem = await _apply(obj, manifest.written_as, node, source=request.remote or "", dry_run=dry_run)
         except FAILURES as error:
             return refusal(503, node.away(error).message)
         if problem:
             errors.append(f"{name}: {problem}")
         else:
-            where = {part: obj["metadata"].get(part, "") for part in ("namespace", "name")}
-            done.append({"text": f"{name} {'would be taken' if dry_run else 'applied'}", "kind": obj["kind"], **where})
+            identity = {part: obj["metadata"].get(part, "") for part in ("namespace", "name")}
+            done.append({"text": f"{name} {'would be taken' if dry_run else 'applied'}", "kind": obj["kind"], **identity})
     return web.json_response({"done": done, "errors": errors})
 
 
 async def show(request: web.Request, node: Upstream) -> web.Response:
-    """What was asked for of an object, as a manifest."""
+    """Answers with an object's name, namespace, labels and spec, as a manifest."""
     plural, namespace, name = (request.match_info[part] for part in ("plural", "namespace", "name"))
-    resource = next((one for one in RESOURCES if one.plural == plural and one.kind in ANCHORED_KINDS), None)
+    resource = next((kind for kind in RESOURCES if kind.plural == plural and kind.kind in ANCHORED_KINDS), None)
     if resource is None:
         return refusal(404, f"{plural} are not written as manifests")
     try:
@@ -65,7 +68,7 @@ async def show(request: web.Request, node: Upstream) -> web.Response:
 
 
 async def _apply(obj: Obj, written_as: str, node: Upstream, *, source: str, dry_run: bool) -> str:
-    """What the node has against it; empty for nothing. Raises FAILURES."""
+    """Applies one object, and returns the node's error message; empty on success. Raises FAILURES."""
     call = apply(of_object(obj), obj, manager=MANAGER, dry_run=dry_run, written_as=written_as)
     headers = {"Content-Type": call.content_type}
     async with node.ask(call.method, call.target, source=source, headers=headers, body=call.body) as answer:

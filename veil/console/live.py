@@ -1,11 +1,11 @@
 """Carries all watches and logs of one browser tab over one WebSocket.
 
-Browsers give a host six connections for all tabs together, and a watch holds one: with six of them no page gets an answer any
-more. Here each has a connection of its own to the node, which gives as many as are wanted.
+Browsers allow six connections to a host for all tabs together, and a watch holds one, so six watches would block every page.
+Here each watch or log has its own connection to the node, which has no such limit.
 
 The page sends ``{"name": "path"}`` to begin and ``{"name": ""}`` to end. It gets messages whose first line is the name and whose
-other lines are JSON: of a watch as the API has them, of a log ``LOG`` with some text. ``BEGIN`` comes before what there is, each
-time that it is sent anew, ``AWAY`` says why nothing comes, and ``END`` that a log has ended.
+other lines are JSON: a watch's events as the API sends them, or ``LOG`` with a piece of a log. ``BEGIN`` comes first, and again
+whenever the whole state is sent again. ``AWAY`` says why nothing comes, and ``END`` says that a log has ended.
 """
 
 import asyncio
@@ -22,7 +22,7 @@ from veil.console.upstream import FAILURES, Upstream
 from veil.types import Obj
 
 FOLLOWED_MAX = 256
-"""By one tab: a screen has four watches, or the logs of a workload's replicas."""
+"""How many watches and logs one tab may follow. A screen has four watches, or the logs of a workload's replicas."""
 
 PROTOCOL = "veil.live"
 ASKED_MAX_BYTES = 4096
@@ -30,42 +30,42 @@ QUERY = "watch=true&sendInitialEvents=true&allowWatchBookmarks=true&timeoutSecon
 RETRY_FIRST_S, RETRY_MAX_S = 0.5, 15.0
 
 AGAIN_S = 0.2
-"""Between the end of one watch and the next, so that a node that ends them at once is not flooded."""
+"""The pause between the end of one watch and the next, so that a node that ends them at once is not flooded."""
 
 
 async def follow(request: web.Request, node: Upstream) -> web.StreamResponse:
-    """Until the tab is closed."""
+    """Serves a tab's WebSocket until the tab is closed."""
     socket = web.WebSocketResponse(protocols=(PROTOCOL,), heartbeat=HEARTBEAT_S, max_msg_size=ASKED_MAX_BYTES)
     await socket.prepare(request)
-    followed: dict[str, asyncio.Task[None]] = {}
+    tasks: dict[str, asyncio.Task[None]] = {}
     try:
         async for message in socket:
             if message.type is not WSMsgType.TEXT:
                 continue
             for name, path in _asked(message.data).items():
-                if (before := followed.pop(name, None)) is not None:
-                    before.cancel()
-                if path and len(followed) >= FOLLOWED_MAX:
+                if (old_task := tasks.pop(name, None)) is not None:
+                    old_task.cancel()
+                if path and len(tasks) >= FOLLOWED_MAX:
                     await _say(socket, name, {"type": "AWAY", "message": f"FOLLOWED_MAX={FOLLOWED_MAX}: too much for one tab"})
                 elif path:
                     work = _read_log if path.partition("?")[0].endswith("/log") else _watch
-                    followed[name] = asyncio.create_task(work(socket, node, name, path))
+                    tasks[name] = asyncio.create_task(work(socket, node, name, path))
     finally:
-        await cancel_and_wait(*followed.values())
+        await cancel_and_wait(*tasks.values())
     return socket
 
 
 def _asked(text: str) -> dict[str, str]:
-    """What is no question of this form, or about something else than the API, is passed over."""
+    """Returns the paths by name in a message of the page. It ignores a malformed message, and paths outside the API."""
     try:
-        asked = msgspec.json.decode(text, type=dict[str, str])
+        paths = msgspec.json.decode(text, type=dict[str, str])
     except msgspec.DecodeError:
         return {}
-    return {name: path for name, path in asked.items() if not path or path.startswith(("/api/", "/apis/"))}
+    return {name: path for name, path in paths.items() if not path or path.startswith(("/api/", "/apis/"))}
 
 
 async def _watch(socket: web.WebSocketResponse, node: Upstream, name: str, path: str) -> None:
-    """A node that is away, or ends a watch, is asked again."""
+    """Relays a watch to the page, and starts it again if the node is unreachable or ends it."""
     backoff = Backoff(RETRY_FIRST_S, RETRY_MAX_S)
     target = path + ("&" if "?" in path else "?") + QUERY
     while not socket.closed:
@@ -73,9 +73,9 @@ async def _watch(socket: web.WebSocketResponse, node: Upstream, name: str, path:
             async with node.ask("GET", target) as answer:
                 if answer.status == 200:
                     await _say(socket, name, {"type": "BEGIN"})
-                    rest = b""
+                    partial_line = b""
                     async for piece in answer.content.iter_any():
-                        lines, _, rest = (rest + piece).rpartition(b"\n")
+                        lines, _, partial_line = (partial_line + piece).rpartition(b"\n")
                         if lines:
                             await socket.send_str(f"{name}\n{lines.decode()}")
                             backoff.worked()
@@ -89,7 +89,7 @@ async def _watch(socket: web.WebSocketResponse, node: Upstream, name: str, path:
 
 
 async def _read_log(socket: web.WebSocketResponse, node: Upstream, name: str, path: str) -> None:
-    """Once: a log that is asked for again begins with lines that were there before."""
+    """Relays a log to the page. It does not retry, because a new request would repeat the earlier lines."""
     await _say(socket, name, {"type": "BEGIN"})
     decoder, problem = codecs.getincrementaldecoder("utf-8")("replace"), ""
     try:
@@ -105,7 +105,7 @@ async def _read_log(socket: web.WebSocketResponse, node: Upstream, name: str, pa
 
 
 async def _refused(answer: Any) -> str:
-    """In the node's words."""
+    """Returns the message of the node's refusal, or else a sentence with its status code."""
     try:
         return str(msgspec.json.decode(await answer.read(), type=dict[str, Any])["message"])
     except (msgspec.DecodeError, UnicodeDecodeError, KeyError):

@@ -9,9 +9,10 @@ from veil.types import Obj
 
 
 class Visitor(NamedTuple):
-    """``config`` is how the node's API is asked for them. ``account``: of who may look, and change nothing.
+    """Describes a user of the console. The console asks the node's API for them with ``config``.
 
-    ``user``: the person or program whose token ``config`` has; empty for the node's own.
+    ``account`` is set for an account that may look, and change nothing. ``user`` is the person or program whose token ``config``
+    has; it is empty for the node's own token.
     """
 
     config: KubeConfig
@@ -20,18 +21,21 @@ class Visitor(NamedTuple):
 
 
 class Login(Protocol):
-    """Implemented by :class:`veil.node.access.login.NodeLogin`."""
+    """Signs people in to a console. :class:`veil.node.access.login.NodeLogin` implements it."""
 
     def ways(self) -> Obj:
-        """What a page needs to offer them; anybody may read it."""
+        """Returns what the page needs to offer the ways of signing in. Anybody may read it."""
         ...
 
     def text(self, account: str, host: str) -> Obj:
-        """What ``account`` signs to come in to ``host``: ``nonce`` and ``text``. Raises InvalidInput."""
+        """Returns the ``nonce`` and the ``text`` that ``account`` signs to sign in at ``host``. Raises InvalidInput."""
         ...
 
     async def admit(self, given: Mapping[str, str], host: str) -> Visitor:
-        """``token``; or ``nonce`` and ``signature``. ``host``: at which somebody comes in. Raises Forbidden."""
+        """Returns the visitor who signs in at ``host``. Raises Forbidden.
+
+        ``given`` has a ``token``, or a ``nonce`` and a ``signature``.
+        """
         ...
 
     async def provider_page(self, host: str) -> Obj:

@@ -20,13 +20,13 @@ class Page(NamedTuple):
 
 @cache
 def pages() -> dict[str, Page]:
-    """By path. Licences and other texts lie beside them and are not served."""
-    found = {
+    """Returns the static files by their paths. Licences and other texts lie beside them, and are not served."""
+    by_path = {
         "/" + path.relative_to(STATIC).as_posix(): Page(path.read_bytes(), _TYPES[path.suffix])
         for path in STATIC.rglob("*")
         if path.suffix in _TYPES
     }
-    return found | {"/": found["/index.html"]}
+    return by_path | {"/": by_path["/index.html"]}
 
 
 async def respond(request: web.Request) -> web.Response:

@@ -12,7 +12,7 @@ from veil.console.upstream import FAILURES, Upstream
 METHODS = ("GET", "POST", "PUT", "PATCH", "DELETE")
 ASKED = ("Accept", "Content-Type")
 ANSWERED = ("Content-Type", "Warning")
-"""Headers that pass. The browser's cookie and key are nothing to the node."""
+"""Only these headers pass: ASKED to the node, and ANSWERED back. The node has no use for the browser's cookie and key."""
 
 EXEC_PROTOCOL = "v5.channel.k8s.io"
 MESSAGE_MAX_BYTES = 1 << 20
@@ -20,13 +20,13 @@ HEARTBEAT_S = 20.0
 
 
 def target_of(request: web.Request) -> str:
-    """Path and query alone, whatever else a request names."""
+    """Returns only the request's path and query, even if it also names a host."""
     query = request.rel_url.raw_query_string
     return request.rel_url.raw_path + (f"?{query}" if query else "")
 
 
 async def pass_on(request: web.Request, node: Upstream) -> web.StreamResponse:
-    """The node's answer as it comes: a log can be followed."""
+    """Passes a request to the node, and streams the answer back as it arrives, so that a page can follow a log."""
     if request.method not in METHODS:
         return refusal(405, "the API has no such method")
     if request.headers.get("Upgrade", "").lower() == "websocket":
@@ -55,19 +55,19 @@ async def pass_on(request: web.Request, node: Upstream) -> web.StreamResponse:
 
 
 async def _connect(request: web.Request, node: Upstream) -> web.StreamResponse:
-    """A command in a container, both ways until one side ends."""
+    """Relays the WebSocket of a command in a container, in both directions, until one side ends."""
     try:
         async with node.open_socket(target_of(request), (EXEC_PROTOCOL,), source=request.remote or "") as container:
             page = web.WebSocketResponse(protocols=(EXEC_PROTOCOL,), max_msg_size=MESSAGE_MAX_BYTES, heartbeat=HEARTBEAT_S)
             await page.prepare(request)
-            ways = [
+            pumps = [
                 asyncio.ensure_future(_pump(page, container.send_bytes)),
                 asyncio.ensure_future(_pump(container, page.send_bytes)),
             ]
             try:
-                await asyncio.wait(ways, return_when=asyncio.FIRST_COMPLETED)
+                await asyncio.wait(pumps, return_when=asyncio.FIRST_COMPLETED)
             finally:
-                await cancel_and_wait(*ways)
+                await cancel_and_wait(*pumps)
                 await page.close()
             return page
     except FAILURES as error:

@@ -1,7 +1,7 @@
 """Serves the console: its pages, its login, and the node's API for users who have signed in.
 
-`veil ui` serves it on the loopback of somebody's machine, and a node to all who reach it (:mod:`veil.node.access.console`). What
-differs is how people come in.
+`veil ui` serves it on the loopback of the user's machine, and a node serves it to all who reach it
+(:mod:`veil.node.access.console`). The two differ in how people sign in.
 """
 
 import asyncio
@@ -27,10 +27,10 @@ from veil.types import Clock, Obj, Random, SystemClock, SystemRandom
 HOST = "127.0.0.1"
 LOGIN_PATH = "/session"
 SIGN_IN = "sign-in"
-"""The verb of the access log."""
+"""The access log records a sign-in under this verb."""
 
 BODY_MAX_BYTES = 1 << 20
-"""As the node's API has it."""
+"""The node's API has the same limit."""
 
 SHUTDOWN_TIMEOUT_S = 1.0
 
@@ -41,7 +41,10 @@ _VISITOR = web.RequestKey("visitor", Visitor)
 
 
 class Console:
-    """``words``: what reasons mean and what to do about them, by reason. ``entrance``: ways in besides tickets."""
+    """Serves the console.
+
+    ``words`` maps each reason to its meaning and advice. ``entrance`` offers ways of signing in besides tickets.
+    """
 
     def __init__(
         self,
@@ -57,50 +60,53 @@ class Console:
         self._entrance = entrance
         self._sessions = LoginSessions[Visitor](clock or SystemClock(), random or SystemRandom())
         self._nodes: dict[str, Upstream] = {}
-        """By where each is reached."""
+        """Holds the connections to each node, by its server's address."""
         self._runner: web.AppRunner | None = None
-        self._open_to_all: WebPort | None = None
+        self._public_port: WebPort | None = None
         self._place = ConsoleAddress((), None, secure=False)
         self._port = 0
 
     async def listen(self, port: int = 0) -> str:
-        """On this machine's loopback. Gives back where it is (``port`` 0: one that is free). Raises ConfigInvalid."""
-        await self._begin_at(HOST, port, None, "choose another --port")
+        """Listens on this machine's loopback, and returns the console's URL. Port 0 picks a free one. Raises ConfigInvalid."""
+        await self._listen_at(HOST, port, None, "choose another --port")
         self._place = ConsoleAddress((HOST, "localhost"), self._port, secure=False)
         return f"http://{HOST}:{self._port}/"
 
     async def listen_tls(self, host: str, port: int, context: ssl.SSLContext, names: Collection[str]) -> int:
-        """For browsers anywhere, which call it by one of ``names``. Gives back the port. Raises ConfigInvalid."""
+        """Listens with TLS for browsers that call the console by one of ``names``. Returns the port. Raises ConfigInvalid."""
         self._place = ConsoleAddress(names, None, secure=True)
-        await self._begin_at(host, port, context, "set VEIL_CONSOLE_LISTEN")
+        await self._listen_at(host, port, context, "set VEIL_CONSOLE_LISTEN")
         return self._port
 
     def ticket(self, config: KubeConfig) -> str:
-        """What opens one session with the node of ``config``; it goes after a # of the address, which browsers send to nobody."""
+        """Returns a ticket that opens one session with the node of ``config``.
+
+        It goes after the # of the console's address, a part that browsers send to no server.
+        """
         return self._sessions.ticket(Visitor(config))
 
     def accounts(self) -> set[str]:
-        """Those that have a session."""
+        """Returns the accounts that have a session."""
         return {visitor.account for visitor in self._sessions.visitors()}
 
     async def close(self) -> None:
-        if self._open_to_all is not None:
-            self._open_to_all.close()
+        if self._public_port is not None:
+            self._public_port.close()
         if self._runner is not None:
             await self._runner.cleanup()
         for node in self._nodes.values():
             await node.close()
 
-    async def _begin_at(self, host: str, port: int, context: ssl.SSLContext | None, hint: str) -> None:
+    async def _listen_at(self, host: str, port: int, context: ssl.SSLContext | None, hint: str) -> None:
         app = self._application()
         if context is not None:
-            self._open_to_all = WebPort(context)
-            self._open_to_all.watch(app)
+            self._public_port = WebPort(context)
+            self._public_port.watch(app)
         self._runner = web.AppRunner(app, access_log=None, shutdown_timeout=SHUTDOWN_TIMEOUT_S, keepalive_timeout=KEPT_S)
         await self._runner.setup()
         try:
-            if self._open_to_all is not None:
-                self._port = await self._open_to_all.open(self._runner, host, port)
+            if self._public_port is not None:
+                self._port = await self._public_port.open(self._runner, host, port)
             else:
                 await web.TCPSite(self._runner, host, port).start()
                 self._port = self._runner.addresses[0][1]
@@ -109,27 +115,27 @@ class Console:
             raise ConfigInvalid(f"the console cannot listen on {host}:{port}: {error}", hint=hint) from error
 
     def _application(self) -> web.Application:
-        over = "sign in again" if self._entrance is not None else "run `veil ui` again"
-        names = pages.pages()
-        allowed = guard(
+        session_over_hint = "sign in again" if self._entrance is not None else "run `veil ui` again"
+        static_pages = pages.pages()
+        middleware = guard(
             lambda: self._place,
             self._sessions,
             self._cookie,
             _VISITOR,
             find=self._visitor,
-            pages=names,
+            pages=static_pages,
             login=LOGIN_PATH,
-            over=over,
+            over=session_over_hint,
         )
-        app = web.Application(client_max_size=BODY_MAX_BYTES, middlewares=[allowed])
+        app = web.Application(client_max_size=BODY_MAX_BYTES, middlewares=[middleware])
         app.on_response_prepare.append(give_headers)
 
         async def follow(request: web.Request) -> web.StreamResponse:
-            watching = asyncio.create_task(self._end_with_token(halves_of(request, self._cookie()), request[_VISITOR]))
+            token_watch = asyncio.create_task(self._end_with_token(halves_of(request, self._cookie()), request[_VISITOR]))
             try:
                 return await live.follow(request, self._node(request))
             finally:
-                watching.cancel()
+                token_watch.cancel()
 
         async def apply(request: web.Request) -> web.StreamResponse:
             return await applying.respond(request, self._node(request), request[_VISITOR].config.namespace)
@@ -140,7 +146,7 @@ class Console:
         async def ask(request: web.Request) -> web.StreamResponse:
             return await pass_on(request, self._node(request))
 
-        for path in names:
+        for path in static_pages:
             app.router.add_get(path, pages.respond)
         app.router.add_get(LOGIN_PATH, self._offer)
         app.router.add_post(LOGIN_PATH, self._begin)
@@ -154,7 +160,7 @@ class Console:
         return app
 
     def _node(self, request: web.Request) -> Upstream:
-        """The node for whoever asks."""
+        """Returns the connection to the node, with the token of the request's visitor."""
         config = request[_VISITOR].config
         if config.server not in self._nodes:
             self._nodes[config.server] = Upstream(config)
@@ -172,38 +178,38 @@ class Console:
             self._sessions.end(halves)
 
     def _cookie(self) -> str:
-        """Two consoles of one host share their cookies, and not their sessions."""
+        """Returns the cookie's name. It has the port, because two consoles on one host share cookies, but not sessions."""
         name = f"veil-console-{self._port}"
         return f"__Host-{name}" if self._place.secure else name
 
     async def _offer(self, request: web.Request) -> web.Response:
-        """The ways in; none where a command gives the address."""
+        """Answers with the ways of signing in; none if `veil ui` opened the console."""
         return web.json_response(self._entrance.ways() if self._entrance is not None else {})
 
     async def _begin(self, request: web.Request) -> web.Response:
         try:
-            given = msgspec.json.decode(await request.read(), type=dict[str, str])
+            fields = msgspec.json.decode(await request.read(), type=dict[str, str])
         except (msgspec.DecodeError, UnicodeDecodeError):
             return refusal(400, 'a session begins with {"ticket": "…"}')
-        if self._entrance is None or "ticket" in given:
-            halves = self._sessions.open(given.get("ticket", ""))
+        if self._entrance is None or "ticket" in fields:
+            halves = self._sessions.open(fields.get("ticket", ""))
             if halves is None:
                 return refusal(401, "this address was used, or is too old: run `veil ui` again")
-            return self._opened(halves)
+            return self._session_response(halves)
         try:
-            if "account" in given:
-                return web.json_response(self._entrance.text(given["account"], request.host))
-            if "provider" in given:
+            if "account" in fields:
+                return web.json_response(self._entrance.text(fields["account"], request.host))
+            if "provider" in fields:
                 return web.json_response(await self._entrance.provider_page(request.host))
-            if "code" in given:
+            if "code" in fields:
                 halves, user = await self._entrance.begin(
-                    given["code"], given.get("verifier", ""), request.host, request.remote or ""
+                    fields["code"], fields.get("verifier", ""), request.host, request.remote or ""
                 )
                 self._note(request, user)
-                return self._opened(halves)
-            visitor = await self._entrance.admit(given, request.host)
+                return self._session_response(halves)
+            visitor = await self._entrance.admit(fields, request.host)
             self._note(request, visitor.user or visitor.account or "local")
-            return self._opened(self._sessions.begin(visitor))
+            return self._session_response(self._sessions.begin(visitor))
         except InvalidInput as error:
             return refusal(400, str(error))
         except Refused as error:
@@ -213,7 +219,7 @@ class Console:
             return refusal(503, str(error))
 
     def _note(self, request: web.Request, user: str | None) -> None:
-        """That somebody signed in, or was refused."""
+        """Writes a sign-in to the access log. ``user`` is None if it was refused."""
         if self._access_log is None:
             return
         source, agent = request.remote or "", request.headers.get("User-Agent", "")
@@ -222,7 +228,7 @@ class Console:
         else:
             self._access_log.note(SIGN_IN, user=user, code=200, path=LOGIN_PATH, source=source, agent=agent)
 
-    def _opened(self, halves: Halves) -> web.Response:
+    def _session_response(self, halves: Halves) -> web.Response:
         response = web.json_response({"key": halves.key})
         # Secure where there is a certificate: on loopback there is none, and not every browser makes an exception for that.
         secure = self._place.secure
@@ -243,7 +249,7 @@ class Console:
         return response
 
     async def _about(self, request: web.Request) -> web.Response:
-        """Which node it is, who asks, and the words for its reasons."""
+        """Answers with the node's address, the visitor, and the explanations of reasons."""
         config, account, user = request[_VISITOR]
         about = {"server": config.server, "context": config.context, "namespace": config.namespace, "version": __version__}
         return web.json_response(

@@ -1,8 +1,8 @@
 """Keeps the console's sessions. Each has two halves, a cookie and a header, and a request needs both.
 
-Cookies know no ports. A browser sends the console's to every other program of the same host, and the published ports of workloads
-are such programs. So the cookie is one half. The page keeps the other for its own origin, which no other port is, and sends it as
-a header. Either alone is worth nothing.
+Cookies ignore ports. A browser sends the console's cookie to every other program on the same host, including workloads with
+published ports. So the cookie is only one half. The page stores the other for its own origin, which includes the port, and sends
+it as a header. Either half alone is worth nothing.
 """
 
 import hashlib
@@ -18,10 +18,10 @@ TICKET_S = 300.0
 """How long the address that `veil ui` prints can be opened."""
 
 IDLE_S = 12 * 3600.0
-"""A session that nothing was asked in for so long is over."""
+"""A session ends after this long without a request."""
 
 LASTS_S = 7 * 24 * 3600.0
-"""A session ends after so long however much it is used: somebody may have forgotten that a browser has it."""
+"""A session ends after this long even if it is in use: the user may have forgotten that a browser has it."""
 
 HALF_BYTES = 32
 
@@ -30,14 +30,14 @@ G = TypeVar("G")
 
 
 class Halves(NamedTuple):
-    """``cookie`` is the browser's, ``key`` the page's."""
+    """Holds the two secrets of a session. The browser keeps ``cookie``, and the page keeps ``key``."""
 
     cookie: str
     key: str
 
     @property
     def id(self) -> bytes:
-        """What is kept of them here, and looked up: nothing can be learnt from how long that takes."""
+        """Returns the hash under which the session is stored, so that the time of a lookup reveals nothing of the halves."""
         return hashlib.sha256(f"{self.cookie} {self.key}".encode(errors="surrogateescape")).digest()
 
 
@@ -52,50 +52,50 @@ class _Session(Generic[G]):
 
 
 class LoginSessions(Generic[G]):
-    """All in memory: they end with the process."""
+    """Keeps tickets and sessions in memory, so they end with the process."""
 
     def __init__(self, clock: Clock, random: Random) -> None:
         self._clock = clock
         self._random = random
         self._tickets: dict[str, tuple[float, G]] = {}
-        """Those that were not used: until when they can be, and what for."""
+        """Holds each unused ticket with its expiry and its visitor."""
         self._opened_with: dict[str, bytes] = {}
         self._open: dict[bytes, _Session[G]] = {}
         self._held: dict[bytes, list[Callable[[], None]]] = {}
-        """What ends the requests of a session that are being answered."""
+        """Holds, by session, the functions that abort its requests in progress."""
 
     def ticket(self, visitor: G) -> str:
-        """For one session."""
+        """Returns a new ticket, which opens one session for ``visitor``."""
         ticket = self._word()
         self._tickets[ticket] = (self._clock.monotonic_s() + TICKET_S, visitor)
         return ticket
 
     def open(self, ticket: str) -> Halves | None:
-        """None for one that is no ticket, is too old, or was used.
+        """Opens a session for a ticket. Returns None if the ticket is unknown, too old or used.
 
-        A second use ends the session of the first: an address can be seen by others of this machine, and of two who have it one
-        should not.
+        A second use also ends the session of the first. Other users of this machine can see the address, and if two have the
+        ticket, one of them should not.
         """
-        if (first := self._opened_with.get(ticket)) is not None:
-            self._close(first)
-        found = self._tickets.pop(ticket, None)
-        if found is None or found[0] < self._clock.monotonic_s():
+        if (first_session := self._opened_with.get(ticket)) is not None:
+            self._close(first_session)
+        entry = self._tickets.pop(ticket, None)
+        if entry is None or entry[0] < self._clock.monotonic_s():
             return None
-        halves = self.begin(found[1])
+        halves = self.begin(entry[1])
         self._opened_with[ticket] = halves.id
         return halves
 
     def begin(self, visitor: G) -> Halves:
-        """For somebody who has proven who it is. Those that are over are forgotten."""
+        """Begins a session for a visitor who has signed in, and forgets the sessions that are over."""
         now_s = self._clock.monotonic_s()
-        for old in [id for id, session in self._open.items() if session.is_over(now_s)]:
-            self._close(old)
+        for expired_id in [session_id for session_id, session in self._open.items() if session.is_over(now_s)]:
+            self._close(expired_id)
         halves = Halves(self._word(), self._word())
         self._open[halves.id] = _Session(visitor, now_s, now_s)
         return halves
 
     def find(self, halves: Halves) -> G | None:
-        """What the session is for, if both belong to one; it goes on from now."""
+        """Returns the session's visitor, and restarts its idle time. Returns None if the halves belong to no open session."""
         now_s = self._clock.monotonic_s()
         session = self._open.get(halves.id)
         if session is None or session.is_over(now_s):
@@ -105,20 +105,20 @@ class LoginSessions(Generic[G]):
         return session.visitor
 
     def visitors(self) -> list[G]:
-        """Those whose sessions are not over."""
+        """Returns the visitors whose sessions are not over."""
         now_s = self._clock.monotonic_s()
         return [session.visitor for session in self._open.values() if not session.is_over(now_s)]
 
     @contextmanager
     def held(self, halves: Halves, end: Callable[[], None]) -> Iterator[None]:
-        """While a request is answered, which may be for hours: ``end`` is called if the session is over before."""
-        held = self._held.setdefault(halves.id, [])
-        held.append(end)
+        """Calls ``end`` if the session is closed while the block runs. The block answers a request, which may take hours."""
+        callbacks = self._held.setdefault(halves.id, [])
+        callbacks.append(end)
         try:
             yield
         finally:
-            held.remove(end)
-            if not held:
+            callbacks.remove(end)
+            if not callbacks:
                 self._held.pop(halves.id, None)
 
     def end(self, halves: Halves) -> None:

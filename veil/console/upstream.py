@@ -14,11 +14,11 @@ from veil.client.kubeconfig import KubeConfig
 from veil.errors import ConfigInvalid, VeilError
 
 FAILURES = (aiohttp.ClientError, TimeoutError, OSError)
-"""What a request raises when the node is away."""
+"""A request raises one of these when the node is unreachable."""
 
 
 class Upstream:
-    """Made and used on one event loop."""
+    """Holds the connections to one node. Make it and use it on the same event loop."""
 
     def __init__(self, config: KubeConfig) -> None:
         self._config = config
@@ -38,17 +38,19 @@ class Upstream:
     def ask(
         self, method: str, target: str, *, source: str = "", headers: Mapping[str, str] | None = None, body: bytes | None = None
     ) -> Any:
-        """A request's context manager. ``target``: path and query, as they were encoded; ``source``: the visitor's address.
-        Raises FAILURES."""
-        sent = {**(headers or {}), **self._headers(source)}
-        return self._session.request(method, self._url(target), headers=sent, data=body, allow_redirects=False)
+        """Returns the context manager of a request. Raises FAILURES.
+
+        ``target`` is the path and the query, already encoded. ``source`` is the visitor's address.
+        """
+        all_headers = {**(headers or {}), **self._headers(source)}
+        return self._session.request(method, self._url(target), headers=all_headers, data=body, allow_redirects=False)
 
     def open_socket(self, target: str, protocols: tuple[str, ...], *, source: str = "") -> Any:
-        """A WebSocket's context manager. Raises FAILURES."""
+        """Returns the context manager of a WebSocket. Raises FAILURES."""
         return self._session.ws_connect(self._url(target), protocols=protocols, headers=self._headers(source), max_msg_size=0)
 
     def away(self, error: Exception, *, is_write: bool = False) -> VeilError:
-        """Which node does not answer, why, and what to do."""
+        """Returns the error that says which node does not answer, why, and what to do."""
         if isinstance(error, aiohttp.ClientConnectorCertificateError):
             return unavailable(self._config, error.certificate_error)
         was_asked = not isinstance(error, aiohttp.ClientConnectorError | aiohttp.ConnectionTimeoutError)
@@ -57,7 +59,7 @@ class Upstream:
     def _headers(self, source: str) -> dict[str, str]:
         try:
             return {**self._config.authorization, SOURCE_HEADER: source}
-        except ConfigInvalid as error:  # the kubeconfig's program
+        except ConfigInvalid as error:  # the kubeconfig's credential program has failed
             raise OSError(error.message) from error
 
     def _url(self, target: str) -> URL:

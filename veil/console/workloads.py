@@ -74,24 +74,30 @@ def add_to(router: web.UrlDispatcher, node_of: Callable[[web.Request], Upstream]
     router.add_post(f"{PATH}/undo", handler(_undo))
 
 
-async def _related(asked: _WorkloadRequest) -> Obj:
-    """``kinds`` in the query names those that the visitor may list, so that no refusals fill the access log."""
-    live, wanted = await asked.live(), asked.request.query.get("kinds", "").split(",")
+async def _related(workload: _WorkloadRequest) -> Obj:
+    """Returns the workload's kind, Services, web sites, claims and autoscalers.
+
+    ``kinds`` in the query names the kinds that the visitor may list, so that no refusals fill the access log.
+    """
+    live, listable = await workload.live(), workload.request.query.get("kinds", "").split(",")
     services, ingresses, claims, autoscalers = [
-        await asked.all_of(kind) if kind.plural in wanted else [] for kind in (SERVICES, INGRESSES, CLAIMS, AUTOSCALERS)
+        await workload.all_of(kind) if kind.plural in listable else [] for kind in (SERVICES, INGRESSES, CLAIMS, AUTOSCALERS)
     ]
-    names = [one for one in listed([live], services) if one.workloads]
-    is_counted = deployments.holds(live) or statefulsets.holds(live)
+    own_services = [service for service in listed([live], services) if service.workloads]
+    has_replica_count = deployments.holds(live) or statefulsets.holds(live)
     return {
         "kind": kind_of(live) if dig(live, ["spec", "template"]) else None,  # only the template tells a single Pod
-        "scales": is_counted,
-        "rollsOut": is_counted or daemonsets.holds(live),
+        "scales": has_replica_count,
+        "rollsOut": has_replica_count or daemonsets.holds(live),
         "services": [
-            {"name": one.name, "ports": [*map(str, one.ports), *(f"{port}/UDP" for port in one.udp_ports)]} for one in names
+            {"name": service.name, "ports": [*map(str, service.ports), *(f"{port}/UDP" for port in service.udp_ports)]}
+            for service in own_services
         ],
-        "sites": [site for one in ingresses for site in _sites(one, {name.name for name in names})],
+        "sites": [site for ingress in ingresses for site in _sites(ingress, {service.name for service in own_services})],
         "claims": claims_in(live, claims),
-        "autoscalers": [{**one, "metrics": metrics_of(one["spec"])} for one in autoscalers if scales(one, live)],
+        "autoscalers": [
+            {**autoscaler, "metrics": metrics_of(autoscaler["spec"])} for autoscaler in autoscalers if scales(autoscaler, live)
+        ],
     }
 
 
@@ -108,20 +114,23 @@ def _sites(ingress: Obj, services: Collection[str]) -> Iterator[Obj]:
             yield {"address": address, "status": ingress.get("status")}
 
 
-async def _history(asked: _WorkloadRequest) -> Obj:
-    known = await asked.revisions(await asked.live())
-    images = {revision: [one["image"] for one in was["spec"]["template"]["containers"]] for revision, was in known.items()}
+async def _history(workload: _WorkloadRequest) -> Obj:
+    revisions = await workload.revisions(await workload.live())
+    images = {
+        revision: [container["image"] for container in past_workload["spec"]["template"]["containers"]]
+        for revision, past_workload in revisions.items()
+    }
     return {"items": [{"revision": revision, "images": names} for revision, names in images.items()]}
 
 
-async def _restart(asked: _WorkloadRequest) -> Obj:
-    return await asked.send(requests.patch(WORKLOADS, asked.name, restart_change(), asked.namespace))
+async def _restart(workload: _WorkloadRequest) -> Obj:
+    return await workload.send(requests.patch(WORKLOADS, workload.name, restart_change(), workload.namespace))
 
 
-async def _undo(asked: _WorkloadRequest) -> Obj:
+async def _undo(workload: _WorkloadRequest) -> Obj:
     try:
-        revision = int(asked.request.query.get("to", "0"))
+        revision = int(workload.request.query.get("to", "0"))
     except ValueError as error:
         raise InvalidInput("to: must be the number of a revision") from error
-    known = await asked.revisions(await asked.live())
-    return await asked.send(requests.update(WORKLOADS, rolled_back(await asked.live(), known, revision)[1]))
+    revisions = await workload.revisions(await workload.live())
+    return await workload.send(requests.update(WORKLOADS, rolled_back(await workload.live(), revisions, revision)[1]))

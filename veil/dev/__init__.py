@@ -1,1 +1,1 @@
-"""`veil dev`: a whole cluster on one machine, of real parts: a chain, the registry, a ceremony, nodes, a containerd each."""
+"""Runs a whole cluster on one machine for `veil dev`, of real parts: chain, registry, ceremony, nodes, a containerd each."""

@@ -12,39 +12,39 @@ DEFAULT = Path("~/.veil/config")
 
 
 def give_access(layout: Layout, node: Path, steps: Steps) -> None:
-    """Write the cluster's own kubeconfig, that of the node in directory ``node``.
+    """Writes the cluster's kubeconfig, a copy of that of the node in the directory ``node``.
 
-    The user's default one leads to it when there is none, or when it is that of a development cluster that does not run.
-    That changes `veil` in every terminal, so the user is told.
+    It links the user's default kubeconfig to it if there is none, or if that belongs to a stopped development cluster. That
+    changes `veil` in every terminal, so it tells the user.
     """
     text = (node / ("kubeconfig" if layout.is_founded else "api/kubeconfig")).read_text()
     layout.kubeconfig.touch(mode=0o600)
     layout.kubeconfig.write_text(text)
     default = DEFAULT.expanduser()
-    other = _cluster_of(default)
+    other_cluster = _cluster_of(default)
     if default.resolve() == layout.kubeconfig.resolve():
         return
-    if not default.exists() or (other and not _runs(other)):
+    if not default.exists() or (other_cluster and not _runs(other_cluster)):
         default.parent.mkdir(parents=True, exist_ok=True)
-        new = default.with_name(f"{default.name}.{os.getpid()}")
-        new.symlink_to(layout.kubeconfig)
-        new.replace(default)  # at once: another cluster may begin or end in this moment
+        new_link = default.with_name(f"{default.name}.{os.getpid()}")
+        new_link.symlink_to(layout.kubeconfig)
+        new_link.replace(default)  # atomically: another cluster may start or end at this moment
         steps.note(f"{DEFAULT} now points to this cluster, so `veil` uses it in every terminal")
-        if other:
-            back = f"{layout.command('stop')} && {other.command('start')}"
-            steps.note(f"to go back to the stopped cluster in {other.root}: {back}")
+        if other_cluster:
+            switch_back = f"{layout.command('stop')} && {other_cluster.command('start')}"
+            steps.note(f"to go back to the stopped cluster in {other_cluster.root}: {switch_back}")
         else:
             steps.note(f"`{layout.command('down')}` removes that link with the cluster")
 
 
 def _cluster_of(default: Path) -> Layout | None:
-    """The development cluster whose kubeconfig this is, if it is one's."""
+    """Returns the development cluster that the default kubeconfig links to, if any."""
     layout = Layout(default.resolve().parent)
     return layout if default.is_symlink() and layout.record.exists() else None
 
 
 def _runs(layout: Layout) -> bool:
-    """Also true where nobody can tell: another version has started it."""
+    """True if a process of the cluster runs, or if its record is unreadable because another version wrote it."""
     try:
         record = layout.load()
     except ConfigInvalid:
@@ -53,18 +53,18 @@ def _runs(layout: Layout) -> bool:
 
 
 def end_access(layout: Layout) -> None:
-    """The default one leads nowhere when the cluster is gone."""
+    """Removes the default kubeconfig if it is a link to this cluster's."""
     default = DEFAULT.expanduser()
     if default.is_symlink() and default.resolve() == layout.kubeconfig.resolve():
         default.unlink(missing_ok=True)
 
 
 def say_how_to_go_on(layout: Layout, steps: Steps) -> None:
-    """Which kubeconfig `veil` needs is told only where it would not find the cluster by itself."""
+    """Prints what to try next. It names VEIL_KUBECONFIG only if `veil` would not find the cluster by itself."""
     default = DEFAULT.expanduser()
     if not default.exists() or default.resolve() != layout.kubeconfig.resolve():
-        if other := _cluster_of(default):
-            steps.note(f"without a kubeconfig `veil` asks the cluster in {other.root}; for this one:")
+        if other_cluster := _cluster_of(default):
+            steps.note(f"without a kubeconfig `veil` asks the cluster in {other_cluster.root}; for this one:")
         steps.note(f"export VEIL_KUBECONFIG={layout.kubeconfig}")
     if layout.is_founded:
         steps.note(f"you are {ORGANISATIONS[0]}; `{layout.command('status')}` names the other organisations' kubeconfigs")

@@ -8,7 +8,7 @@ FUNDS_ETHER = 1000
 
 
 async def start_anvil(layout: Layout, record: ClusterRecord) -> DevChain:
-    """Starts it, and records its process and its address."""
+    """Starts anvil, and records its process and its address."""
     chain = DevChain(layout.chain)
     await chain.start()
     record.rpc_url = chain.rpc_url

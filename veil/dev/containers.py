@@ -1,7 +1,7 @@
 """Stops the containers of a stopped node gracefully, and removes what they have outside the node's directory.
 
-How a container ended here is not to count: it was the machine that went away, and its replica goes on when the node is back. So
-whoever would note the end (a shim, for plain processes) is gone before it, or forgets it.
+A container's exit must not count here: the machine has stopped, and the replica goes on when the node is back. So the shim that
+would record the exit is killed first (for plain processes), or forgets it (for containerd).
 """
 
 import asyncio
@@ -27,14 +27,17 @@ log = logging.getLogger(__name__)
 
 
 async def has_containers(layout: Layout, runtime: str, node: NodeRecord) -> bool:
-    """Whether there is anything to end, also where the node or its containerd was killed."""
+    """True if the node has containers to end, even if the node or its containerd was killed."""
     if runtime == "containerd":
         return containerd_of(layout, node.name).has_containers()
     return bool(await _running(ProcessRuntime(Path(node.directory) / "processes")))
 
 
 async def end_containers(layout: Layout, runtime: str, node: NodeRecord) -> None:
-    """Ask all of them to end, kill who does not within its grace period. Records, images and disks stay for the next start."""
+    """Asks the node's containers to end, and kills those that outlast their grace period.
+
+    Records, images and disks stay for the next start.
+    """
     directory = Path(node.directory)
     if runtime == "containerd":
         daemon = containerd_of(layout, node.name)
@@ -46,7 +49,7 @@ async def end_containers(layout: Layout, runtime: str, node: NodeRecord) -> None
 
 
 async def remove_from_machine(layout: Layout, node: NodeRecord) -> None:
-    """The containerd of a node, all that it runs, and their networks, mounts and cgroups."""
+    """Stops a node's containerd and all that it runs, and removes their networks, mounts and cgroups."""
     directory = Path(node.directory)
     await containerd_of(layout, node.name).stop()
     if (directory / ENV_FILE).exists():  # or it never ran
@@ -59,7 +62,10 @@ async def remove_from_machine(layout: Layout, node: NodeRecord) -> None:
 
 
 async def _end_tasks(daemon: PrivateContainerd) -> None:
-    """Their ends are in the memory of shims, which go with the daemon. One that was killed is started to ask its containers."""
+    """Stops the running containers. If the daemon was killed, it starts the daemon first to reach them.
+
+    Their exits are only in the memory of the shims, which end with the daemon.
+    """
     await daemon.start()
     runtime = ContainerdRuntime(
         daemon.socket,
@@ -70,7 +76,7 @@ async def _end_tasks(daemon: PrivateContainerd) -> None:
     )
     await runtime.start_driver()
     try:
-        await asyncio.gather(*(_end(runtime, one) for one in await _running(runtime)))
+        await asyncio.gather(*(_end(runtime, container) for container in await _running(runtime)))
     finally:
         await runtime.close()
 
@@ -80,10 +86,10 @@ async def _end_processes(root: Path) -> None:
     await runtime.start_driver()
     try:
         running = await _running(runtime)
-        shims = [shim for one in running if (shim := read_record(root / one.id / "shim")) is not None]
+        shims = [shim for container in running if (shim := read_record(root / container.id / "shim")) is not None]
         for shim in shims:
             shim.send(signal.SIGKILL)
-        await asyncio.gather(*(_end(runtime, one) for one in running))
+        await asyncio.gather(*(_end(runtime, container) for container in running))
         for shim in shims:
             await asyncio.to_thread(kill_session, shim)
     finally:
@@ -91,7 +97,7 @@ async def _end_processes(root: Path) -> None:
 
 
 async def _running(runtime: Runtime) -> list[Container]:
-    return [one for one in await runtime.list() if one.state is ContainerState.RUNNING]
+    return [container for container in await runtime.list() if container.state is ContainerState.RUNNING]
 
 
 async def _end(runtime: Runtime, container: Container) -> None:

@@ -14,7 +14,7 @@ from veil.runtime.process import ProcessRuntime
 
 
 def down(layout: Layout, steps: Steps) -> None:
-    """Stop nodes, then containers, then the chain; remove every file. Nothing there = nothing done."""
+    """Stops the nodes, then the containers, then the chain, and removes every file. Does nothing without a cluster."""
     record = layout.load()
     if record is None:
         steps.note(f"no cluster in {layout.root}")
@@ -39,5 +39,5 @@ async def _remove_containers(layout: Layout, record: ClusterRecord) -> None:
         else:
             runtime = ProcessRuntime(Path(node.directory) / "processes")
             await runtime.start_driver()
-            await asyncio.gather(*(runtime.delete(one.id) for one in await runtime.list()))
+            await asyncio.gather(*(runtime.delete(container.id) for container in await runtime.list()))
             await runtime.close()

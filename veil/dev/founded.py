@@ -1,4 +1,4 @@
-"""Creates a founded development cluster: it types the eight commands of three organisations, and plays their telephone.
+"""Creates a founded development cluster: it runs the eight commands of three organisations, and passes on the six words.
 
 The commands run as they do for operators, each in its own process. So this cluster follows every change of `veil found` and
 `veil join`, and differs only by the settings that let three machines share a host.
@@ -34,10 +34,10 @@ WORTH_SHOWING = r"waiting: .*\b(keys|pads|block)\b|VEIL_STRANGERS_AS_ROOT"
 """Matches the progress of long waits, and the warning of a kernel on which guests are refused."""
 
 LENT = "50%,disk=4Gi"
-"""Each machine lends the proposed half, but little disk: all three set theirs aside on one host."""
+"""Each machine lends the proposed half, but little disk, because all three reserve theirs on one host."""
 
 LAST_LINES = 8
-"""So much of a failed command's screen is repeated in the error."""
+"""How many lines of a failed command's standard error the error repeats."""
 
 
 async def up_founded(layout: Layout, plan: DevPlan, steps: Steps) -> None:
@@ -81,7 +81,7 @@ async def _found(terminals: "_Terminals", steps: Steps) -> None:
 
 @dataclass(frozen=True, slots=True)
 class _Terminals:
-    """Runs the organisations' commands, and does what these ask of people. Their screens go to one log."""
+    """Runs the organisations' commands, and does what these ask of people. Their standard error goes to one log."""
 
     layout: Layout
     record: ClusterRecord
@@ -133,7 +133,7 @@ class _Terminals:
             self.steps.note(line)
 
     def _variables(self, name: str) -> dict[str, str]:
-        """The commands get another home, so that they leave the user's default kubeconfig alone."""
+        """Returns a command's environment. It has another HOME, so that it leaves the user's default kubeconfig alone."""
         settings = shared_host(self.layout, self.plan, name, ORGANISATIONS.index(name) + 1)
         if self.plan.uses_anvil:
             settings["VEIL_FINALITY"] = "latest"  # as on the members' chain

@@ -22,20 +22,20 @@ COMMITTEE_MAX = 5
 """Every member checks every node's pads, and four of five evaluate each decision on the same cores."""
 
 SIZES = (4, 8, 16)
-"""Places of the largest circuit, by how many nodes there are: with room for some that join."""
+"""The numbers of candidates that circuits can have. The number of nodes picks the largest, with room for some that join."""
 
 
 @dataclass(frozen=True, slots=True)
 class DevEpoch:
-    """What is to be published. Shares are in ``blobs`` sealed to their members; the secret key is gone."""
+    """Holds an epoch to publish. ``blobs`` has the shares, sealed to their members. The secret key is gone."""
 
     epoch: KeyEpoch
     blobs: dict[Digest, bytes]
 
 
 def sizes_for(nodes: int) -> tuple[int, ...]:
-    """The sizes up to the first that takes all of ``nodes``; all of them when none does."""
-    return tuple(size for place, size in enumerate(SIZES) if place == 0 or SIZES[place - 1] < nodes)
+    """Returns the sizes up to the first that holds all ``nodes``; all sizes if none does."""
+    return tuple(size for index, size in enumerate(SIZES) if index == 0 or SIZES[index - 1] < nodes)
 
 
 def plan_for(nodes: int, parameters: Parameters = "plain") -> KeyPlan:
@@ -62,7 +62,7 @@ async def run_dev_ceremony(directories: Mapping[PeerId, Path], plan: KeyPlan | N
 
 
 async def publish_epoch(dealt: DevEpoch, admin: RegistryChain, *, blobs: Path) -> None:
-    """Put the blobs where the first node finds them (the others fetch them from it), then the digest on chain."""
+    """Stores the blobs with the first node, from which the others fetch them. Then it puts the digest on the chain."""
     store = BlobStore(blobs)
     for content in dealt.blobs.values():
         store.put(content)

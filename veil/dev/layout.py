@@ -24,7 +24,7 @@ ORGANISATIONS = ("clinic", "lab", "city")
 """The members of a founded cluster. Each has a machine and a namespace of its name, and the first is the founder."""
 
 SOCKET_PATH_MAX_BYTES = 107
-"""What Linux takes for a unix socket's path."""
+"""The longest path that Linux accepts for a unix socket."""
 
 _LONGEST_SOCKET = "nodes/node-{}/containerd/state/containerd.sock.ttrpc"
 
@@ -51,7 +51,10 @@ class NodeRecord:
 
 @dataclass(slots=True, kw_only=True)
 class ClusterRecord:
-    """Everything that the other verbs need to know. Its fields are those of every version: each reads the others' clusters."""
+    """Holds all that the other `veil dev` commands need to know.
+
+    Every version has the same fields, so that each can read the others' clusters.
+    """
 
     runtime: str
     rpc_url: str = ""
@@ -61,21 +64,21 @@ class ClusterRecord:
     processes: list[ProcessRecord] = field(default_factory=list)
 
     def put(self, process: ProcessRecord) -> None:
-        """In the place of an earlier one of that role."""
-        self.processes = [*(one for one in self.processes if one.role != process.role), process]
+        """Records a process, in place of an earlier one with the same role."""
+        self.processes = [*(other for other in self.processes if other.role != process.role), process]
 
     def of_service(self, service: str) -> list[ProcessRecord]:
-        """Returns that process of every machine."""
+        """Returns the process of ``service`` on every machine."""
         return [process for process in self.processes if process.role.endswith(f"/{service}")]
 
     def process(self, role: str) -> ProcessRecord | None:
-        """The last one that was started for ``role``, alive or not."""
-        return next((one for one in self.processes if one.role == role), None)
+        """Returns the last process that was started for ``role``, alive or not."""
+        return next((process for process in self.processes if process.role == role), None)
 
 
 @dataclass(frozen=True, slots=True)
 class Layout:
-    """Paths below one directory."""
+    """Names the paths of a cluster below its directory."""
 
     root: Path
 
@@ -93,7 +96,7 @@ class Layout:
 
     @property
     def busybox(self) -> Path:
-        """The image that its nodes were given."""
+        """Returns the archive of the image that the cluster's nodes were given."""
         return self.root / "images" / "busybox.tar"
 
     def node(self, name: str) -> Path:
@@ -112,7 +115,7 @@ class Layout:
 
     @property
     def services(self) -> tuple[Literal["chain", "node"], ...]:
-        """What each machine runs beside its containerd, in the order of their start."""
+        """Returns what each machine runs beside its containerd, in the order of their start."""
         return ("chain", "node") if self.has_members_chain else ("node",)
 
     def command(self, words: str) -> str:
@@ -129,7 +132,7 @@ class Layout:
             )
 
     def load(self) -> ClusterRecord | None:
-        """What was started here, or None. Raises ConfigInvalid."""
+        """Returns the record of what was started here, or None. Raises ConfigInvalid."""
         if not self.record.exists():
             return None
         try:
@@ -150,7 +153,7 @@ class Layout:
         return record
 
     def existing(self) -> ClusterRecord:
-        """What was started here. Raises NotFound, ConfigInvalid."""
+        """Returns the record of what was started here. Raises NotFound, ConfigInvalid."""
         record = self.load()
         if record is None:
             raise NotFound(
@@ -160,7 +163,7 @@ class Layout:
 
     @contextmanager
     def locked(self) -> Iterator[None]:
-        """For one command at a time, others wait: two that start the same node would run it twice."""
+        """Lets one command at a time work on the cluster, while others wait. Two that start the same node would run it twice."""
         directory = os.open(self.root, os.O_RDONLY)
         try:
             fcntl.flock(directory, fcntl.LOCK_EX)
@@ -169,6 +172,6 @@ class Layout:
             os.close(directory)
 
     def save(self, record: ClusterRecord) -> None:
-        """Replace the record at once or not at all."""
+        """Replaces the record atomically."""
         with replacing(self.record, mode=ORDINARY_MODE) as file:
             file.write(json.dumps(asdict(record), indent=2).encode() + b"\n")

@@ -21,17 +21,17 @@ from veil.runtime.images.busybox import find_busybox
 
 MIB = 1 << 20
 NODE_BYTES = 300 * MIB
-"""What a node takes with its containerd, and with a few small containers."""
+"""How much memory a node takes with its containerd and a few small containers."""
 
 
 def check_new_cluster(layout: Layout, plan: DevPlan, steps: Steps) -> None:
     """Raises VeilError if the directory is in use, or if this machine cannot run the cluster."""
     layout.check(plan.nodes)
-    known = layout.load()
-    if known is not None:
-        living = sum(is_alive(process) for process in known.processes)
+    record = layout.load()
+    if record is not None:
+        running_count = sum(is_alive(process) for process in record.processes)
         raise ConfigInvalid(
-            f"a cluster is already in {layout.root} ({living} processes running)",
+            f"a cluster is already in {layout.root} ({running_count} processes running)",
             hint=f"see it with `{layout.command('status')}`, bring it back with `{layout.command('start')}`, "
             f"remove it with `{layout.command('down')}`, or give --replace",
         )
@@ -50,10 +50,10 @@ def check_new_cluster(layout: Layout, plan: DevPlan, steps: Steps) -> None:
 
 
 def check_machine(runtime: str, *, uses_anvil: bool = True) -> None:
-    """Raises VeilError: what is missing and how to install it."""
-    of_containers = (_check_containerd, find_busybox) if runtime == "containerd" else ()
-    of_chain = find_anvil if uses_anvil else _check_members_chain
-    missing = [error for look in (*of_containers, of_chain, installed.check) if (error := _refusal(look)) is not None]
+    """Raises a VeilError that says what the machine lacks, and how to install it."""
+    container_checks = (_check_containerd, find_busybox) if runtime == "containerd" else ()
+    chain_check = find_anvil if uses_anvil else _check_members_chain
+    missing = [error for check in (*container_checks, chain_check, installed.check) if (error := _refusal(check)) is not None]
     if len(missing) == 1:
         raise missing[0]
     if missing:
@@ -62,8 +62,8 @@ def check_machine(runtime: str, *, uses_anvil: bool = True) -> None:
 
 def check_memory(nodes: int, *, replaced: ClusterRecord | None = None) -> None:
     """Raises LimitExceeded, which says how many nodes fit. The running nodes of ``replaced`` count as gone."""
-    freed = sum(runs(replaced, node.name) for node in replaced.nodes) if replaced else 0
-    free_bytes = _free_bytes() + freed * NODE_BYTES
+    freed_nodes = sum(runs(replaced, node.name) for node in replaced.nodes) if replaced else 0
+    free_bytes = _free_bytes() + freed_nodes * NODE_BYTES
     if nodes > (fit := free_bytes // NODE_BYTES):
         raise LimitExceeded(
             f"this machine has memory for {fit} nodes, not for {nodes}: "
@@ -73,14 +73,14 @@ def check_memory(nodes: int, *, replaced: ClusterRecord | None = None) -> None:
 
 
 def _free_bytes() -> int:
-    """Returns no more than the limit of this process's cgroup."""
+    """Returns the available memory, at most the limit of this process's cgroup."""
     return min(psutil.virtual_memory().available, measure_machine(Path("/")).memory_bytes)
 
 
 def _check_containerd() -> None:
-    if why := available():
+    if reason := available():
         raise ConfigInvalid(
-            f"containerd cannot run here: {why}",
+            f"containerd cannot run here: {reason}",
             hint="run as root, or try `--runtime process` (plain processes, nothing isolated)",
         )
 
@@ -90,9 +90,9 @@ def _check_members_chain() -> None:
         raise ConfigInvalid("the programs of the members' chain are not installed", hint=f"give --chain anvil, or {GO_HINT}")
 
 
-def _refusal(look: Callable[[], object]) -> VeilError | None:
+def _refusal(check: Callable[[], object]) -> VeilError | None:
     try:
-        look()
+        check()
     except VeilError as error:
         return error
     return None

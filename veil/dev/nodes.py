@@ -27,12 +27,15 @@ READY_NODES = 6
 """More nodes than these get more time in proportion: they start side by side on the same cores."""
 POLL_S = 0.2
 HOST_PORTS = "80,443,1024-65535"
-"""What every workload may have of this machine, unless node.env says something else: all nodes are one person's. Below 1024 only
-what web servers ask for: nothing keeps a workload from a port that a program of the machine has, such as sshd."""
+"""The host ports that every workload may use, unless node.env says otherwise: all nodes are one person's.
+
+Below 1024 it has only those of web servers, because nothing keeps a workload from a port that a program of the machine uses, such
+as sshd.
+"""
 
 
 def containerd_of(layout: Layout, name: str) -> PrivateContainerd:
-    """The node's own, running or not."""
+    """Returns the node's own containerd, running or not."""
     return PrivateContainerd(layout.containerd(name), layout.node(name) / "containerd.log")
 
 
@@ -46,7 +49,7 @@ async def make_containerds(layout: Layout, record: ClusterRecord, steps: Steps) 
 
 
 async def start_containerd(layout: Layout, record: ClusterRecord, name: str) -> PrivateContainerd:
-    """Start it, or find it running, and see that it has the image of the examples. Raises RuntimeUnavailable."""
+    """Starts the node's containerd unless it runs, and loads the examples' image into it. Raises RuntimeUnavailable."""
     daemon = containerd_of(layout, name)
     record.put(record_of(f"{name}/containerd", await daemon.start()))
     layout.save(record)
@@ -61,25 +64,27 @@ async def start_containerd(layout: Layout, record: ClusterRecord, name: str) -> 
 
 
 def start_node(layout: Layout, record: ClusterRecord, name: str) -> None:
-    """Starts a plain cluster's node. Raises Conflict where one that is not the cluster's serves its directory."""
+    """Starts a plain cluster's node. Raises Conflict if a node that was started by hand runs in its directory."""
     _refuse_second_node(layout, name)
     command = [sys.executable, "-m", "veil", "node", "run", "--dir", str(layout.node(name))]
-    (copies := layout.root / "backups").mkdir(mode=0o700, exist_ok=True)
+    (backup_folder := layout.root / "backups").mkdir(mode=0o700, exist_ok=True)
     settings = (layout.node(name) / ENV_FILE).read_text()
-    defaults = {"VEIL_HOST_PORTS": HOST_PORTS, "VEIL_BACKUP_FOLDERS": str(copies), "VEIL_KEY_EPOCHS": "any"}
-    given = {key: value for key, value in defaults.items() if f"{key}=" not in settings}  # also to clusters of earlier releases
-    record.put(spawn(f"{name}/node", command, log=layout.node(name) / "node.log", env=given))
+    defaults = {"VEIL_HOST_PORTS": HOST_PORTS, "VEIL_BACKUP_FOLDERS": str(backup_folder), "VEIL_KEY_EPOCHS": "any"}
+    variables = {
+        key: value for key, value in defaults.items() if f"{key}=" not in settings
+    }  # also to clusters of earlier releases
+    record.put(spawn(f"{name}/node", command, log=layout.node(name) / "node.log", env=variables))
     layout.save(record)
 
 
 async def start_services(layout: Layout, record: ClusterRecord, name: str) -> bool:
     """Starts a founded machine's chain and node as `veil found` does. False if they ran already. Raises Conflict."""
-    resting = [service for service in layout.services if not runs(record, name, service)]
-    if "node" in resting:
+    stopped_services = [service for service in layout.services if not runs(record, name, service)]
+    if "node" in stopped_services:
         _refuse_second_node(layout, name)
-    for service in resting:
+    for service in stopped_services:
         await DetachedServices(layout.node(name)).start(service)
-    return bool(resting)
+    return bool(stopped_services)
 
 
 def _refuse_second_node(layout: Layout, name: str) -> None:
@@ -106,7 +111,10 @@ def api_of(node: NodeRecord) -> ApiClient:
 
 
 OWN_CONDITION = "ChainSynced"
-"""Written by the node about itself, with all its others at once. A Node object without it says what others see alone."""
+"""A node writes this condition about itself, together with all its other ones.
+
+A Node object without it has only what other nodes see.
+"""
 
 MEANT = {
     ("Eligible", "Cordoned"),
@@ -118,7 +126,7 @@ MEANT = {
 
 
 async def wait_ready(record: ClusterRecord, node: NodeRecord, *, but: Collection[str] = ()) -> None:
-    """Until all of its conditions are met, ``but`` these. Raises NodeUnavailable with those that are not."""
+    """Waits until all of the node's conditions are met, except those in ``but``. Raises NodeUnavailable with the unmet ones."""
     missing = "the API does not answer"
     log_file = Path(node.directory) / "node.log"
     timeout_s = READY_TIMEOUT_S * max(1.0, len(record.nodes) / READY_NODES)

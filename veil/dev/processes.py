@@ -15,13 +15,13 @@ STOP_GRACE_S = 15.0
 """How long a process may take to end by itself before it is killed."""
 
 KILL_WAIT_S = 5.0
-"""How long is waited for a killed process to be gone: what it held open is removed next."""
+"""How long :func:`stop` waits for a killed process to be gone, because what it held open is removed next."""
 
 POLL_S = 0.05
 
 
 def started_ticks(pid: int) -> int:
-    """When ``pid`` was started, in clock ticks since boot; 0 when there is no such (living) process."""
+    """Returns when ``pid`` was started, in clock ticks since boot; 0 if no such process is alive."""
     try:
         stat = Path(f"/proc/{pid}/stat").read_text()
     except OSError:
@@ -31,19 +31,19 @@ def started_ticks(pid: int) -> int:
 
 
 def record_of(role: str, pid: int) -> ProcessRecord:
-    """What is remembered of a process that has just been started."""
+    """Returns the record of a process that has just been started."""
     return ProcessRecord(role=role, pid=pid, started_ticks=started_ticks(pid))
 
 
 def is_alive(process: ProcessRecord) -> bool:
-    """Whether this very process still runs."""
+    """True if this very process still runs, and not another with its pid."""
     return process.started_ticks != 0 and started_ticks(process.pid) == process.started_ticks
 
 
 def spawn(role: str, command: Sequence[str], *, log: Path, env: Mapping[str, str] | None = None) -> ProcessRecord:
-    """Start a detached process in a session of its own, writing to ``log``.
+    """Starts a detached process in a session of its own, which writes to ``log``.
 
-    Settings of the shell (VEIL_*) are not passed on: they would count more than those that the cluster was made with.
+    Settings of the shell (VEIL_*) are not passed on: they would override those that the cluster was made with.
     """
     inherited = {name: value for name, value in os.environ.items() if not name.startswith("VEIL_")}
     log.parent.mkdir(parents=True, exist_ok=True)
@@ -62,16 +62,16 @@ def spawn(role: str, command: Sequence[str], *, log: Path, env: Mapping[str, str
 
 
 def stop(processes: Sequence[ProcessRecord], *, grace_s: float = STOP_GRACE_S) -> None:
-    """SIGTERM to all, then SIGKILL to whoever is left after ``grace_s``. Returns when they are gone."""
+    """Sends SIGTERM to all, then SIGKILL to those that are left after ``grace_s``. Returns when they are gone."""
     living = [process for process in processes if is_alive(process)]
-    for number, wait_s in ((signal.SIGTERM, grace_s), (signal.SIGKILL, KILL_WAIT_S)):
+    for stop_signal, wait_s in ((signal.SIGTERM, grace_s), (signal.SIGKILL, KILL_WAIT_S)):
         for process in living:
-            _signal(process, number)
+            _signal(process, stop_signal)
         living = _wait(living, wait_s)
 
 
 def _wait(processes: list[ProcessRecord], timeout_s: float) -> list[ProcessRecord]:
-    """Those that are left at the end."""
+    """Waits up to ``timeout_s`` for the processes to end, and returns those that are left."""
     deadline = time.monotonic() + timeout_s
     while True:
         for process in processes:
@@ -89,6 +89,6 @@ def _signal(process: ProcessRecord, number: signal.Signals) -> None:
 
 
 def _reap(pid: int) -> None:
-    """Collect ``pid`` if it has ended and is a child of this command; nobody else's exit codes are taken."""
+    """Collects ``pid`` if it has ended and is a child of this command. It takes no other process's exit code."""
     with contextlib.suppress(ChildProcessError):
         os.waitpid(pid, os.WNOHANG)

@@ -34,12 +34,12 @@ SUBNETS_FROM = 64
 """Containers of development clusters have addresses from 10.64.0.0 to 10.127.255.255."""
 
 SITE_PORTS = (8080, 8440)
-"""A node's sites are at these and its number: node-1's at 8081 and 8441."""
+"""A node serves web sites at these ports plus its number: node-1 at 8081 and 8441."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DevPlan:
-    """What is to be brought up."""
+    """Describes the cluster to start."""
 
     nodes: int
     runtime: str

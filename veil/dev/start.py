@@ -16,7 +16,7 @@ NEEDS_OTHERS = ("MeshJoined",)
 
 
 async def start(layout: Layout, steps: Steps, name: str = "") -> None:
-    """Start what does not run, or only node ``name`` and what it needs, and wait until it is ready. What runs is left alone.
+    """Starts what does not run, or only the node ``name`` and what it needs, and waits until it is ready.
 
     Raises NotFound, ConfigInvalid (never completed, a port taken, the chain's state lost), Conflict (a node was started by hand),
     Unavailable.
@@ -28,17 +28,17 @@ async def start(layout: Layout, steps: Steps, name: str = "") -> None:
         if not await _start(layout, record, nodes, steps):
             steps.note(f"{name or f'the cluster in {layout.root}'} runs already")
     record = layout.existing()
-    off = [node.name for node in record.nodes if not runs(record, node.name)]
-    if off and layout.has_members_chain:
-        steps.note(f"{name} is started, but the members' chain may wait for {' and '.join(off)}")
+    stopped_nodes = [node.name for node in record.nodes if not runs(record, node.name)]
+    if stopped_nodes and layout.has_members_chain:
+        steps.note(f"{name} is started, but the members' chain may wait for {' and '.join(stopped_nodes)}")
         steps.note(f"`{layout.command('start')}` starts all machines, and waits until they are ready")
         return
-    lonely = len(record.nodes) - len(off) == 1
+    is_alone = len(record.nodes) - len(stopped_nodes) == 1
     for node in nodes:
         with steps.step(f"{node.name} ready"):
             if layout.has_members_chain:
                 await wait_for_blocks(node)
-            await wait_ready(record, node, but=NEEDS_OTHERS if lonely else ())
+            await wait_ready(record, node, but=NEEDS_OTHERS if is_alone else ())
     if nodes[0] is record.nodes[0]:
         give_access(layout, layout.node(nodes[0].name), steps)
     if not name:
@@ -46,15 +46,15 @@ async def start(layout: Layout, steps: Steps, name: str = "") -> None:
 
 
 async def _start(layout: Layout, record: ClusterRecord, nodes: list[NodeRecord], steps: Steps) -> bool:
-    """False when all of it ran already."""
-    chain = await _start_chain(layout, record, steps)
-    containerds = await _start_containerds(layout, record, nodes, steps)
+    """Starts the chain, containerds and nodes that do not run. Returns False if all of them ran already."""
+    chain_started = await _start_chain(layout, record, steps)
+    containerds_started = await _start_containerds(layout, record, nodes, steps)
     if layout.is_founded:
-        return any([await start_services(layout, record, node.name) for node in nodes]) or chain or containerds
-    resting = [node for node in nodes if not runs(record, node.name)]
-    for node in resting:
+        return any([await start_services(layout, record, node.name) for node in nodes]) or chain_started or containerds_started
+    stopped_nodes = [node for node in nodes if not runs(record, node.name)]
+    for node in stopped_nodes:
         start_node(layout, record, node.name)
-    return chain or containerds or bool(resting)
+    return chain_started or containerds_started or bool(stopped_nodes)
 
 
 def chosen_nodes(layout: Layout, record: ClusterRecord, name: str) -> list[NodeRecord]:
@@ -71,7 +71,7 @@ def chosen_nodes(layout: Layout, record: ClusterRecord, name: str) -> list[NodeR
 
 
 async def _start_chain(layout: Layout, record: ClusterRecord, steps: Steps) -> bool:
-    """On its earlier port: the nodes' settings name it."""
+    """Starts anvil on its earlier port, which the nodes' settings name. Returns False if there was nothing to start."""
     chain = DevChain(layout.chain)
     if layout.has_members_chain or chain.running():
         return False
@@ -99,8 +99,8 @@ async def _check_registry(layout: Layout, record: ClusterRecord) -> None:
 async def _start_containerds(layout: Layout, record: ClusterRecord, nodes: list[NodeRecord], steps: Steps) -> bool:
     if record.runtime != "containerd":
         return False
-    resting = [node.name for node in nodes if containerd_of(layout, node.name).process is None]
-    if resting:
-        with steps.step(f"containerd for {', '.join(resting)}"):
-            await asyncio.gather(*(start_containerd(layout, record, name) for name in resting))
-    return bool(resting)
+    stopped_names = [node.name for node in nodes if containerd_of(layout, node.name).process is None]
+    if stopped_names:
+        with steps.step(f"containerd for {', '.join(stopped_names)}"):
+            await asyncio.gather(*(start_containerd(layout, record, name) for name in stopped_names))
+    return bool(stopped_names)

@@ -39,25 +39,25 @@ def _organisation(layout: Layout, name: str) -> dict[str, Any]:
 def _node(layout: Layout, node: NodeRecord, runtime: str, pids: dict[str, int]) -> dict[str, Any]:
     directory = Path(node.directory)
     endpoint = directory / "endpoint.json"
-    said = json.loads(endpoint.read_text()) if endpoint.exists() else {}
-    own = {role.split("/", 1)[1]: pid for role, pid in pids.items() if role.startswith(f"{node.name}/")}
-    if "node" in own:
-        own |= said.get("pids", {})
+    endpoint_fields = json.loads(endpoint.read_text()) if endpoint.exists() else {}
+    own_pids = {role.split("/", 1)[1]: pid for role, pid in pids.items() if role.startswith(f"{node.name}/")}
+    if "node" in own_pids:
+        own_pids |= endpoint_fields.get("pids", {})
     socket = str(layout.containerd(node.name) / "containerd.sock") if runtime == "containerd" else ""
     return {
         "name": node.name,
         "peerID": node.peer_id,
         "operator": node.operator,
         "directory": node.directory,
-        "api": said.get("api", ""),
+        "api": endpoint_fields.get("api", ""),
         "socket": str(directory / "api.sock"),
-        "pids": own,
+        "pids": own_pids,
         "runtime": {"kind": runtime, "socket": socket, "namespace": "veil" if runtime == "containerd" else ""},
     }
 
 
 def show(state: dict[str, Any]) -> None:
-    """The same as a table."""
+    """Prints the result of :func:`status_of` as a table."""
     terminal = TerminalWriter(sys.stdout)
     table = BoxedTable(f"cluster in {state['directory']} ({state['runtime']})", ("NODE", "PEER", "API", "RUNNING"), unwrapped=3)
     for node in state["nodes"]:

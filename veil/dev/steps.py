@@ -17,7 +17,7 @@ class Steps:
 
     @contextmanager
     def step(self, text: str) -> Iterator[None]:
-        """One step. A failure is marked and goes on up."""
+        """Shows one step while the block runs. If the block raises, it marks the step as failed and passes the error on."""
         began_s = time.monotonic()
         try:
             with self._terminal.spinner(text):

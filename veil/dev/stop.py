@@ -1,7 +1,7 @@
 """Stops a development cluster so that `veil dev start` brings it back.
 
-Nodes end first: then nobody sees containers end, and no replica is placed anew. The chain ends last, when nobody writes to it
-any more.
+Nodes end first, so that none of them sees containers end and places their replicas again. The chain ends last, when nothing
+writes to it.
 """
 
 import asyncio
@@ -15,11 +15,11 @@ from veil.dev.start import chosen_nodes
 from veil.dev.steps import Steps
 
 CHAIN_GRACE_S = 60.0
-"""A validator withdraws before its programs stop."""
+"""How long a chain service may take to stop. Its validator withdraws before its programs stop."""
 
 
 async def stop(layout: Layout, steps: Steps) -> None:
-    """End all that runs, also what a kill left; every file stays. Raises NotFound, ConfigInvalid."""
+    """Ends all that runs, also what a kill has left. Every file stays. Raises NotFound, ConfigInvalid."""
     layout.existing()
     with layout.locked():
         record = layout.existing()
@@ -43,7 +43,7 @@ async def stop_node(layout: Layout, steps: Steps, name: str) -> None:
         record = layout.existing()
         (node,) = chosen_nodes(layout, record, name)
         with steps.step(f"{name} and its containers stopped"):
-            await asyncio.to_thread(stop_processes, [one for one in record.processes if one.role == f"{name}/node"])
+            await asyncio.to_thread(stop_processes, [process for process in record.processes if process.role == f"{name}/node"])
             await end_containers(layout, record.runtime, node)
         if validator := record.process(f"{name}/chain"):
             with steps.step("its part of the members' chain stopped"):

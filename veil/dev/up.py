@@ -38,7 +38,7 @@ class _Member:
 
 
 async def up(layout: Layout, plan: DevPlan, steps: Steps) -> None:
-    """Bring a cluster up in ``layout``. Raises ConfigInvalid when one is there, or when this machine cannot run it."""
+    """Brings a cluster up in ``layout``. Raises ConfigInvalid when one is there, or when this machine cannot run it."""
     check_new_cluster(layout, plan, steps)
     record = ClusterRecord(runtime=plan.runtime)
     layout.root.mkdir(parents=True, exist_ok=True)
@@ -144,7 +144,7 @@ async def _namespace(record: ClusterRecord, members: list[_Member]) -> None:
         await api.create(CORE_NAMESPACES, namespace)
     chain = RegistryChain(record.rpc_url, Address(record.contract), home.operator)
     await chain.start()
-    half = namespace_id("default")
+    default_id = namespace_id("default")
     for other in members[1:]:
-        await chain.set_access(half, other.operator.address, Right.WRITE)
+        await chain.set_access(default_id, other.operator.address, Right.WRITE)
     await chain.close()

@@ -16,7 +16,10 @@ FILE = "founding"
 
 
 class OperatorAnswers(Message, frozen=True, tag="veil/founding.1"):
-    """``name`` is that of the organisation, the further node or the witness. A founder has no ``line``."""
+    """Holds an operator's answers.
+
+    ``name`` is that of the organisation, the further node or the witness. A founder has no ``line``.
+    """
 
     charter: Charter
     name: str
@@ -41,7 +44,10 @@ class OperatorAnswers(Message, frozen=True, tag="veil/founding.1"):
 
 
 def read_answers(directory: Path) -> OperatorAnswers | None:
-    """Returns them with the address and the endpoints that `node.env` has now. Raises ConfigInvalid, WireInvalid, OSError."""
+    """Returns the stored answers, with the address and the endpoints that `node.env` has now; None if there are none.
+
+    Raises ConfigInvalid, WireInvalid, OSError.
+    """
     if not (path := directory / FILE).exists():
         return None
     answers = decode(path.read_bytes(), OperatorAnswers)
@@ -66,7 +72,7 @@ def write_answers(directory: Path, answers: OperatorAnswers) -> None:
 
 
 def key_file(directory: Path, name: str) -> Path:
-    """Returns the file of a key, and makes the key first if it is missing. No power cut leaves half of one. Raises OSError."""
+    """Returns the file of a key, and makes the key first if it is missing. A power cut leaves no partial key. Raises OSError."""
     if not (path := directory / name).exists():
         replace_file(path, f"{os.urandom(32).hex()}\n".encode())
     return path

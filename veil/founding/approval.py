@@ -30,7 +30,7 @@ MAY_BE_SMALL = (JoinKind.SMALL, JoinKind.NODE)
 
 
 class OwnCluster(NamedTuple):
-    """``genesis`` is the digest of the members' chain; empty on an outside chain."""
+    """Holds a member's access to its cluster. ``genesis`` is the digest of the members' chain; empty on an outside chain."""
 
     answers: OperatorAnswers
     chain: RegistryChain
@@ -51,7 +51,7 @@ class OwnCluster(NamedTuple):
 
 
 async def cluster_at(directory: Path, answers: OperatorAnswers, chain: RegistryChain) -> OwnCluster:
-    """Raises ConfigInvalid, ChainUnavailable."""
+    """Finds the council and the genesis of the member in ``directory``. Raises ConfigInvalid, ChainUnavailable."""
     if (council := await council_of(chain)) is None:
         raise ConfigInvalid("an administrator runs this registry", hint="admit nodes with `veil node approve`")
     return OwnCluster(
@@ -60,7 +60,7 @@ async def cluster_at(directory: Path, answers: OperatorAnswers, chain: RegistryC
 
 
 def invitation_fields(one: Invitation) -> Obj:
-    """Leaves the words out: an approver has to hear them from the joiner."""
+    """Returns an invitation's fields without the six words, because an approver has to hear those from the joiner."""
     return {
         "name": one.name,
         "kind": str(one.kind),
@@ -74,17 +74,17 @@ def invitation_fields(one: Invitation) -> Obj:
 
 async def requests_of(council: Council, name: str) -> list[Invitation]:
     """Returns the open invitations of ``name`` with which a machine has asked. Raises NotFound if there is none."""
-    invited = [one for one in await council.invitations() if one.name == name]
-    if asking := [one for one in invited if one.request]:
-        return asking
-    if invited:
+    invitations = [invitation for invitation in await council.invitations() if invitation.name == name]
+    if join_requests := [invitation for invitation in invitations if invitation.request]:
+        return join_requests
+    if invitations:
         raise NotFound(f"{name} has not asked yet", hint="they run `veil join` first, which prints the words")
     raise NotFound(f"no invitation of {name} is open", hint="`veil status` shows the members, and who is invited")
 
 
 async def approve_heard(cluster: OwnCluster, asking: list[Invitation], words: str) -> Obj:
     """Votes for the request that has these words, and returns its fields after that. Raises InvalidInput, Untrusted."""
-    heard, name = parse_words(words), asking[0].name
+    heard_words, name = parse_words(words), asking[0].name
     words_for = partial(six_words, cluster.answers.charter, cluster.genesis, cluster.chain.deploy_block)
     for invitation in asking:
         checkpoint, right_words = None, []
@@ -93,9 +93,9 @@ async def approve_heard(cluster: OwnCluster, asking: list[Invitation], words: st
             right_words.append(await asyncio.to_thread(words_for, invitation.digest, checkpoint))
         if invitation.kind in MAY_BE_SMALL:
             right_words.append(await asyncio.to_thread(words_for, invitation.digest, seats=await cluster.seats()))
-        if heard in right_words:
+        if heard_words in right_words:
             return invitation_fields(await cluster.council.approve(invitation.ticket, invitation.digest))
-        if checkpoint and await asyncio.to_thread(words_for, invitation.digest, None) == heard:
+        if checkpoint and await asyncio.to_thread(words_for, invitation.digest, None) == heard_words:
             raise Untrusted(
                 f"the line of {name} names no block of the chain, so nothing was approved",
                 hint=f"its inviter runs `veil invite {name} --revoke`, and invites again with Veil {CHECKPOINTS.version}",

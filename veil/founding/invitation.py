@@ -28,7 +28,7 @@ PREFIX = "veil1"
 CHECK_BYTES = 4
 FOLDER = "invitations"
 KEPT_S = 30 * 86400
-"""An inviter answers for this long after an invitation's expiry: a joiner that was admitted in time may resume later."""
+"""How long an inviter still answers after an invitation's expiry. A joiner that was admitted in time may resume later."""
 
 Name = Annotated[str, Meta(pattern=LABEL)]
 
@@ -40,11 +40,11 @@ class Charter(Message, frozen=True, tag="veil/charter.1"):
     plan: Literal["small", "standard"]
     """The key plan whose sizes the keys get."""
     founders: Annotated[int, Meta(ge=2, le=5)]
-    """The nodes make the first keys when so many organisations have joined."""
+    """The nodes make the first keys when this many organisations have joined."""
 
 
 class InvitationLine(Message, frozen=True, tag="veil/invitation.1"):
-    """Names the cluster, the invited party, and where the inviter takes its request."""
+    """Names the cluster, the invited party, and where the inviter receives its request."""
 
     charter: Charter
     name: Name
@@ -73,7 +73,7 @@ class InvitationLine(Message, frozen=True, tag="veil/invitation.1"):
 
     @property
     def text(self) -> str:
-        """Returns only small letters and digits, which no shell or mail program takes for anything else."""
+        """Returns the line in small letters and digits only, which no shell or mail program takes for anything else."""
         data = encode(self)
         return PREFIX + base64.b32encode(data + sha256(data)[:CHECK_BYTES]).decode().rstrip("=").lower()
 
@@ -117,7 +117,7 @@ def parse_line(text: str) -> InvitationLine:
 
 
 def keep_line(directory: Path, line: InvitationLine) -> None:
-    """Stores a line with its inviter's node, which then takes requests for it. Raises OSError."""
+    """Stores a line with its inviter's node, which then accepts requests for it. Raises OSError."""
     replace_file(directory / FOLDER / line.ticket.address, line.text.encode())
 
 

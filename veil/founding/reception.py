@@ -1,4 +1,4 @@
-"""Carries a joiner's request to its inviter, which pays for putting it on the chain and says how far it is.
+"""Carries a joiner's request to its inviter, which pays for putting it on the chain and reports its progress.
 
 A joiner reaches neither the mesh nor the members' chain. So the inviter's node has a port for this one request, and opens it only
 while it keeps an invitation. The invitation pins the port's certificate.
@@ -58,7 +58,7 @@ class SmallJoinProgress(JoinProgress, frozen=True, tag="veil/join-progress.2"):
 
 
 class Reception:
-    """Takes the requests for the lines in a node's ``directory``."""
+    """Accepts the join requests for the invitations that a node's ``directory`` stores."""
 
     def __init__(
         self,
@@ -75,11 +75,11 @@ class Reception:
         self._council = council
         self._clock = clock
         self._relaying: dict[Address, asyncio.Lock] = {}
-        """Has a lock for each ticket that counts."""
+        """Holds a lock for the ticket of each stored invitation."""
         self._open: tuple[WebPort, web.AppRunner] | None = None
 
     async def sync(self) -> None:
-        """Opens or closes the port. It is level-triggered. Raises OSError."""
+        """Opens the port while the node stores an invitation, and closes it otherwise. Safe to repeat. Raises OSError."""
         lines = list(kept_lines(self._directory, self._clock.now_s()))
         tickets = [line.ticket.address for line in lines]
         self._small_tickets = {line.ticket.address for line in lines if isinstance(line, SmallLine)}
@@ -112,7 +112,7 @@ class Reception:
         try:
             async with asyncio.timeout(ANSWER_S):
                 return web.Response(body=encode(await self._progress(JoinRequest.from_bytes(await request.read()))))
-        except (Unavailable, TimeoutError):  # its words could name the operator's endpoints
+        except (Unavailable, TimeoutError):  # the error's message could name the operator's endpoints
             return web.Response(status=HTTPStatus.SERVICE_UNAVAILABLE, text="the inviter's chain does not answer")
         except VeilError as error:
             return web.Response(status=HTTPStatus.FORBIDDEN, text=error.message)
@@ -125,19 +125,19 @@ class Reception:
         async with lock:
             if (await council.invitation(request.ticket)).status is InvitationStatus.OPEN:
                 await council.relay(request)
-        found = await council.invitation(request.ticket)
-        if found.status in (InvitationStatus.REVOKED, InvitationStatus.EXPIRED):
-            raise Refused(f"the invitation is {found.status.lower()}")
-        if found.request != request:
+        invitation = await council.invitation(request.ticket)
+        if invitation.status in (InvitationStatus.REVOKED, InvitationStatus.EXPIRED):
+            raise Refused(f"the invitation is {invitation.status.lower()}")
+        if invitation.request != request:
             raise Conflict("another machine has used this invitation, so a thief may have read it")
         names = {row.id: row.name for row in await council.organisations() if row.has_vote}
-        is_admitted, genesis = found.status is InvitationStatus.ADMITTED, ChainFiles(self._directory).genesis
+        is_admitted, genesis = invitation.status is InvitationStatus.ADMITTED, ChainFiles(self._directory).genesis
         progress = JoinProgress(
             is_admitted=is_admitted,
-            approvals=len(found.approvals),
-            needed=found.needed,
+            approvals=len(invitation.approvals),
+            needed=invitation.needed,
             organisations=tuple(names.values()),
-            inviter=names.get(found.inviter, found.name),
+            inviter=names.get(invitation.inviter, invitation.name),
             peer=self._identity.peer_id,
             genesis=genesis.read_bytes() if is_admitted and genesis.exists() else b"",
         )
@@ -151,11 +151,11 @@ class Reception:
 async def ask_inviter(line: InvitationLine, request: JoinRequest) -> JoinProgress:
     """Sends the request, which can be repeated. Raises Refused, Untrusted, NodeUnavailable."""
     url, body = URL.build(scheme="https", host=line.host, port=PORT, path=PATH), b""
-    timeout, pinned = aiohttp.ClientTimeout(ANSWER_S, sock_connect=10), aiohttp.Fingerprint(line.certificate)
+    timeout, fingerprint = aiohttp.ClientTimeout(ANSWER_S, sock_connect=10), aiohttp.Fingerprint(line.certificate)
     try:
         async with (
             aiohttp.ClientSession(timeout=timeout) as session,  # noqa: TID251 - the operator gave the invitation
-            session.post(url, data=request.to_bytes(), ssl=pinned, allow_redirects=False) as answer,
+            session.post(url, data=request.to_bytes(), ssl=fingerprint, allow_redirects=False) as answer,
         ):
             while piece := await answer.content.read(ANSWER_MAX_BYTES - len(body)):
                 body += piece
@@ -165,7 +165,7 @@ async def ask_inviter(line: InvitationLine, request: JoinRequest) -> JoinProgres
         raise NodeUnavailable(f"{line.host} does not answer at port {PORT}: its node has to run, with that port open") from error
     if answer.status == HTTPStatus.OK:
         return decode_one_of(body, JoinProgress, SmallJoinProgress)
-    said = printable(body.decode(errors="replace"))
+    message = printable(body.decode(errors="replace"))
     if answer.status == HTTPStatus.FORBIDDEN:
-        raise Refused(f"the inviter refuses: {said}", hint=ASK_AGAIN)
-    raise NodeUnavailable(said)
+        raise Refused(f"the inviter refuses: {message}", hint=ASK_AGAIN)
+    raise NodeUnavailable(message)

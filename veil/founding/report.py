@@ -14,20 +14,23 @@ from veil.wire.policy import names_channel
 
 
 def empty_report(cluster: str, founders: int) -> Obj:
-    """``founders`` is how many organisations make the first keys; 0 where an administrator runs the registry."""
+    """Returns a report without its parts.
+
+    ``founders`` is how many organisations make the first keys; 0 where an administrator runs the registry.
+    """
     parts: Obj = {"organisations": [], "witnesses": [], "smallMembers": [], "chain": None, "keys": None, "spareMachines": None}
     return {"cluster": cluster, "founders": founders, **parts, "channel": False, "survives": [], "next": []}
 
 
 async def add_chain(directory: Path, report: Obj) -> None:
-    """Raises ChainUnavailable."""
+    """Adds the state of the members' chain, and what to do about it. Raises ChainUnavailable."""
     status = await chain_status(directory)
     report["chain"] = {
         "block": status.height,
         "stopped": status.is_stopped,
         "needed": status.needed,
         "warnings": [{"message": problem, "hint": step} for problem, step in status.warnings],
-        "validators": [{"name": one.name, "signs": one.signs} for one in status.validators],
+        "validators": [{"name": validator.name, "signs": validator.signs} for validator in status.validators],
     }
     silent = status.silent
     report["next"] += [f"{name}: its validator does not sign (`veil chain status` on its machine)" for name in silent]
@@ -51,28 +54,32 @@ def add_members(report: Obj, projection: Projection) -> None:
 
 
 def awaited(report: Obj, invitation: Invitation) -> list[str]:
-    """Returns the names of the organisations that can still approve it."""
-    undecided = (one for one in report["organisations"] if one["id"] not in invitation.approvals)
-    return [one["name"] for one in undecided if invitation.needed > 1 or one["id"] == invitation.inviter]
+    """Returns the names of the organisations that can still approve ``invitation``."""
+    undecided = (organisation for organisation in report["organisations"] if organisation["id"] not in invitation.approvals)
+    return [
+        organisation["name"] for organisation in undecided if invitation.needed > 1 or organisation["id"] == invitation.inviter
+    ]
 
 
 def invitation_step(report: Obj, one: Invitation) -> str:
-    """Returns its line of ``next``."""
+    """Returns the line of ``next`` that says who has to act on an invitation."""
     if one.request is None:
         return f"{one.name}: `veil join`, with the line of its invitation"
     return f"{', '.join(awaited(report, one))}: `veil approve {one.name}` ({len(one.approvals)} of {one.needed} so far)"
 
 
 def add_invitations(report: Obj, projection: Projection, invitations: Sequence[Invitation]) -> None:
-    """The report has its members."""
-    report["next"] += [invitation_step(report, one) for one in invitations]
-    missing = report["founders"] - len(report["organisations"]) - sum(one.kind == "organisation" for one in invitations)
+    """Adds the next steps for open invitations and missing founders. Call :func:`add_members` first."""
+    report["next"] += [invitation_step(report, invitation) for invitation in invitations]
+    missing = (
+        report["founders"] - len(report["organisations"]) - sum(invitation.kind == "organisation" for invitation in invitations)
+    )
     if missing > 0 and projection.active_epoch() is None:
         report["next"].append(f"any member: `veil invite NAME`, for {missing} more of the {report['founders']} founders")
 
 
 def add_keys(report: Obj, epochs: Iterable[Obj], nodes: Sequence[Obj] = ()) -> None:
-    for spec in (one["spec"] for one in epochs if one["status"]["phase"] == "Active" and "committee" in one["spec"]):
+    for spec in (epoch["spec"] for epoch in epochs if epoch["status"]["phase"] == "Active" and "committee" in epoch["spec"]):
         report["keys"] = {name: spec[name] for name in ("epoch", "threshold", "parameters")} | {"members": len(spec["committee"])}
         holders = [node for node in nodes if node["status"].get("peerID") in spec["committee"]]
         if abstaining := sum(node["status"].get("abstainsInEpoch") == spec["epoch"] for node in holders):
@@ -80,13 +87,13 @@ def add_keys(report: Obj, epochs: Iterable[Obj], nodes: Sequence[Obj] = ()) -> N
 
 
 def add_survival(report: Obj) -> None:
-    """The report has its chain and its keys."""
+    """Adds which faults the cluster survives. Call it after the chain and the keys are added."""
     keys = report["keys"] or {"members": 0, "threshold": 0}
-    present = max(keys["members"] - keys.get("abstaining", 0), keys["threshold"])
+    holder_count = max(keys["members"] - keys.get("abstaining", 0), keys["threshold"])
     if report["founders"]:  # an organisation that has gone stays in the committee until the next keys
-        present = min(present, max(len(report["organisations"]), keys["threshold"]))
-    report["spareMachines"] = spare_machines(_validators(report), present, keys["threshold"])
-    report["survives"] = survival(_validators(report), present, keys["threshold"], has_channel=report["channel"])
+        holder_count = min(holder_count, max(len(report["organisations"]), keys["threshold"]))
+    report["spareMachines"] = spare_machines(_validators(report), holder_count, keys["threshold"])
+    report["survives"] = survival(_validators(report), holder_count, keys["threshold"], has_channel=report["channel"])
 
 
 def advice_for(report: Obj) -> list[str]:

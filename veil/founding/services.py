@@ -33,9 +33,9 @@ class SystemdServices:
         for path in (str(self.directory), _prefix(), *filter(None, os.environ.get(FOLDERS, "").split(os.pathsep))):
             if not re.fullmatch(r"/[\w/.+-]+", path):
                 raise ConfigInvalid(f"a service cannot name {path!r}", hint="use an absolute path without spaces or signs")
-            if with_chain and (closed := _closed_to_chain(Path(path).resolve())):
+            if with_chain and (private_folder := _closed_to_chain(Path(path).resolve())):
                 raise ConfigInvalid(
-                    f"the chain's service cannot read {path}, because {closed} is closed to it",
+                    f"the chain's service cannot read {path}, because {private_folder} is closed to it",
                     hint=f"install Veil in {units.PREFIX} and use {units.DEFAULT_DIRECTORY}, or give --no-systemd",
                 )
         for unit in units.ALL_UNITS:
@@ -43,7 +43,7 @@ class SystemdServices:
                 raise Conflict(f"{unit} runs the node in {directory}", hint="a machine has one node: name that --dir")
 
     async def start(self, service: Service) -> None:
-        """Starts it, now and at every boot. Raises Unavailable, OSError."""
+        """Starts the service, now and at every boot. Raises Unavailable, OSError."""
         for unit in _UNITS_OF[service]:
             if not (copy := units.COPIES / unit).exists() and (text := self._text_of(unit)) != _packaged_text(unit):
                 replace_file(copy, text.encode())
@@ -67,10 +67,10 @@ class DetachedServices:
     directory: Path
 
     def check(self, *, with_chain: bool) -> None:
-        """Does nothing: every machine can start them."""
+        """Does nothing: every machine can start plain processes."""
 
     async def start(self, service: Service) -> None:
-        """Starts it unless it runs. Raises ContainerFailed."""
+        """Starts the service unless it runs. Raises ContainerFailed."""
         record, log = (self.directory / f"{service}.{ending}" for ending in ("process", "log"))
         if (process := read_record(record)) is not None and process.alive():
             return
@@ -96,7 +96,7 @@ def _packaged_text(unit: str) -> str:
 
 
 def _closed_to_chain(path: Path) -> Path | None:
-    """Returns a folder on the way of which the chain's service has its own."""
+    """Returns the temporary folder that ``path`` lies in, if any. The chain's service sees a private one in its place."""
     return next((folder for folder in _PRIVATE if path.is_relative_to(folder)), None)
 
 

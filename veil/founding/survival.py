@@ -16,17 +16,20 @@ def spare_machines(validators: int | None, members: int, threshold: int) -> int:
 
 
 def survival(validators: int | None, members: int, threshold: int, *, has_channel: bool = False) -> list[str]:
-    """Returns the same in sentences. ``members`` is the size of the committee, and 0 before the first keys."""
+    """Returns in sentences which faults the cluster survives.
+
+    ``members`` is the size of the committee, and 0 before the first keys.
+    """
     if spare := spare_machines(validators, members, threshold):
         return [f"the loss of any {'one machine' if spare == 1 else f'{spare} machines'}"]
     if has_channel and members > threshold:
         return ["the loss of any one machine, for workloads", "while a validator is off, namespaces, rights, votes and keys wait"]
-    said = []
+    limits = []
     if validators is not None and validators < VALIDATORS_FOR_A_FAULT:
-        said.append("while a validator is off, the chain stops: nothing can be applied, and no replica moves")
+        limits.append("while a validator is off, the chain stops: nothing can be applied, and no replica moves")
     if members and members == threshold:
-        said.append("while a holder of a key share is off, nothing is placed")
-    return ["not yet the loss of a machine", *said]
+        limits.append("while a holder of a key share is off, nothing is placed")
+    return ["not yet the loss of a machine", *limits]
 
 
 def witness_advice(validators: int | None) -> list[str]:

@@ -28,7 +28,9 @@ def six_words(
     checkpoint: Checkpoint | None = None,
     seats: Sequence[bytes] = (),
 ) -> list[str]:
-    """``genesis`` and ``request`` are digests. The latter covers the chain's id, the registry, and the joiner's name and keys.
+    """Returns the six words for a request.
+
+    ``genesis`` and ``request`` are digests. The latter covers the chain's id, the registry, and the joiner's name and keys.
 
     A small member has ``seats`` in place of a ``checkpoint``.
     """
@@ -36,12 +38,15 @@ def six_words(
     if checkpoint:
         covered += checkpoint.height.to_bytes(8) + checkpoint.block_hash
     number = int.from_bytes(hashlib.scrypt(covered, salt=encode(charter), n=2**14, r=8, p=1, dklen=16))
-    known = _known()
-    return [known[number // len(known) ** place % len(known)] for place in range(WORDS)]
+    word_list = _known()
+    return [word_list[number // len(word_list) ** place % len(word_list)] for place in range(WORDS)]
 
 
 def parse_words(typed: str) -> list[str]:
-    """Raises InvalidInput for what was misheard or mistyped, so that a slip is not taken for an attack."""
+    """Returns the six typed words.
+
+    Raises InvalidInput for what was misheard or mistyped, so that a slip is not taken for an attack.
+    """
     words = re.findall(r"[^\W\d_]+", typed.lower())
     if len(words) != WORDS:
         raise InvalidInput(f"{len(words)} words were given, and {WORDS} are needed", hint="have the joiner read them out again")

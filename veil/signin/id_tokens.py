@@ -15,13 +15,13 @@ from veil.settings.groups import OidcSettings
 from veil.types import Obj
 
 ALGORITHMS = ("RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512")
-"""Each has a public key. With a shared secret, every holder could sign."""
+"""All of these algorithms use a public key. With a shared secret, every holder could sign."""
 
 CLOCKS_APART_S = 60
 NAME_MAX_CHARS = 255
 
 PREFIX = "oidc:"
-"""Stands before each name of the provider, which so cannot name a user or a group of Veil's own."""
+"""Precedes each name that comes from the provider, so that the provider cannot name a user or a group of Veil's own."""
 
 _MALFORMED = (JoseError, ValueError, TypeError, KeyError, RecursionError)
 _SIGN_IN = "sign in again"
@@ -35,7 +35,7 @@ class UnknownSigner(Forbidden):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Person:
-    """What a valid ID token says. ``subject`` is the provider's lasting name for the person."""
+    """Holds what a valid ID token says. ``subject`` is the provider's lasting name for the person."""
 
     subject: str
     name: str
@@ -48,10 +48,10 @@ class Person:
 
 def signing_keys(published: Sequence[Obj]) -> Iterator[jwk.Key]:
     """Yields the public keys for signatures. Providers publish others too, and kinds that the library does not know."""
-    for one in published:
-        if one.get("kty") != "oct" and one.get("use", "sig") == "sig":
+    for key in published:
+        if key.get("kty") != "oct" and key.get("use", "sig") == "sig":
             with suppress(*_MALFORMED):
-                yield jwk.import_key(one)
+                yield jwk.import_key(key)
 
 
 def person_in(token: str, keys: Sequence[jwk.Key], settings: OidcSettings, now_s: float) -> Person:
@@ -69,14 +69,14 @@ def person_in(token: str, keys: Sequence[jwk.Key], settings: OidcSettings, now_s
         raise Forbidden(f"the provider has not verified the address {name}", hint="verify it there, and sign in again")
     if not all(map(_is_name, groups)):
         raise Forbidden(f"the ID token's claim {settings.groups_claim} is no list of names", hint="check VEIL_OIDC_GROUPS_CLAIM")
-    elsewhere = claims.get("_claim_names")
+    distributed_claims = claims.get("_claim_names")
     return Person(
         subject=claims["sub"],
         name=f"{PREFIX}{name}",
         groups=tuple(sorted({PREFIX + group for group in groups})),
         nonce=str(claims.get("nonce", "")),
         expires_s=claims["exp"] + CLOCKS_APART_S,
-        has_unlisted_groups=not groups and isinstance(elsewhere, dict) and settings.groups_claim in elsewhere,
+        has_unlisted_groups=not groups and isinstance(distributed_claims, dict) and settings.groups_claim in distributed_claims,
     )
 
 
@@ -98,9 +98,9 @@ def _signed_claims(token: str, keys: Sequence[jwk.Key]) -> Obj:
 
 
 def _check(claims: Obj, settings: OidcSettings, now_s: float) -> None:
-    needed: jwt.ClaimsOption = {"essential": True}
+    required: jwt.ClaimsOption = {"essential": True}
     try:
-        jwt.JWTClaimsRegistry(int(now_s), CLOCKS_APART_S, iss=needed, sub=needed, aud=needed, exp=needed).validate(claims)
+        jwt.JWTClaimsRegistry(int(now_s), CLOCKS_APART_S, iss=required, sub=required, aud=required, exp=required).validate(claims)
     except ExpiredTokenError as error:
         raise Forbidden("the ID token has expired", hint="sign in again, or check the node's clock") from error
     except JoseError as error:

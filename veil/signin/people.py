@@ -1,4 +1,4 @@
-"""Begins people's sessions, and keeps asking the provider whether each still stands.
+"""Begins people's sessions, and keeps asking the provider whether each is still valid.
 
 The node is the provider's client, and holds the refresh tokens. So it sees for itself whether the provider refuses or is down,
 no request waits for the provider, and two commands cannot spend one refresh token twice. Until a session begins, the node keeps
@@ -62,8 +62,8 @@ class People:
     async def offer_page(self, redirect_uri: str) -> SignInOffer:
         """Returns the provider's page, which sends the browser on to ``redirect_uri``."""
         verifier, state = self._word(), self._word()
-        asked = {"redirect_uri": redirect_uri, "state": state, "nonce": _nonce(verifier), **_challenge(verifier)}
-        return SignInOffer(await self.provider.page(asked), verifier, state)
+        parameters = {"redirect_uri": redirect_uri, "state": state, "nonce": _nonce(verifier), **_challenge(verifier)}
+        return SignInOffer(await self.provider.page(parameters), verifier, state)
 
     async def offer_code(self, source: str) -> SignInOffer:
         """Returns a device code."""
@@ -83,30 +83,30 @@ class People:
         """Returns a new session, or that the device code still waits."""
         self._admit(source)
         try:
-            given = await self.provider.tokens(_grant(proof))
+            provider_tokens = await self.provider.tokens(_grant(proof))
         except ProviderRefusal as refusal:
             if proof.device_code and refusal.code in (PENDING, SLOW_DOWN):
                 return SignInResult(waiting=refusal.code)
             raise
-        person, settings = await self.provider.person(given.id_token or "", is_fresh=True), self.provider.settings
+        person, settings = await self.provider.person(provider_tokens.id_token or "", is_fresh=True), self.provider.settings
         if not proof.device_code and person.nonce != _nonce(proof.verifier):
             raise Forbidden("the ID token belongs to another sign-in", hint="sign in again")
         session = ProviderSession(
             issuer=settings.issuer,
             client_id=settings.client_id,
             subject=person.subject,
-            refresh_token=given.refresh_token or "",
+            refresh_token=provider_tokens.refresh_token or "",
             confirmed_s=self._clock.now_s(),
         )
-        lasts_s = lasts_s if given.refresh_token else UNRENEWED_S
-        earlier = self.renewals.sessions(person.subject)
+        lasts_s = lasts_s if provider_tokens.refresh_token else UNRENEWED_S
+        earlier_sessions = self.renewals.sessions(person.subject)
         token, record = await self._tokens.for_person(ApiUser(person.name, person.groups), session, lasts_s)
-        if earlier:  # if this sign-in has displaced its token, it needs the new one before a sign-out drops that
-            await self.renewals.renew(earlier[0])
+        if earlier_sessions:  # an earlier session whose token this sign-in displaced needs the new one before a sign-out drops it
+            await self.renewals.renew(earlier_sessions[0])
         warnings = []
         if person.has_unlisted_groups:
             warnings.append(_UNLISTED_GROUPS)
-        if not given.refresh_token:
+        if not provider_tokens.refresh_token:
             warnings.append(_UNRENEWED)
         for warning in warnings:
             log.warning("%s of %s: %s", record.name, person.name, warning)
@@ -146,12 +146,12 @@ def _grant(proof: SignInProof) -> dict[str, str]:
 
 
 def _challenge(verifier: str) -> dict[str, str]:
-    return {"code_challenge": _hashed(verifier), "code_challenge_method": "S256"}
+    return {"code_challenge": _sha256_base64url(verifier), "code_challenge_method": "S256"}
 
 
 def _nonce(verifier: str) -> str:
-    return _hashed(f"nonce {verifier}")
+    return _sha256_base64url(f"nonce {verifier}")
 
 
-def _hashed(text: str) -> str:
+def _sha256_base64url(text: str) -> str:
     return urlsafe_b64encode(hashlib.sha256(text.encode()).digest()).decode().rstrip("=")

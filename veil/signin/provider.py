@@ -49,7 +49,7 @@ _Https = Annotated[str, msgspec.Meta(pattern=r"^https://[!-~]+\Z")]
 
 
 class ProviderRefusal(Forbidden):
-    """The provider has answered, and said no. ``code`` is OAuth's word for why."""
+    """The provider has answered, and said no. ``code`` is OAuth's error code."""
 
     code = ""
 
@@ -122,7 +122,7 @@ class _Published(msgspec.Struct, tag="veil.provider/1"):
 
 
 class OidcProvider:
-    """The provider of ``settings``. ``cache`` is the file for what it publishes. Raises ConfigInvalid."""
+    """Talks to the provider that ``settings`` name. The file ``cache`` keeps its addresses and keys. Raises ConfigInvalid."""
 
     def __init__(self, settings: OidcSettings, cache: Path, clock: Clock) -> None:
         self.settings = settings
@@ -137,12 +137,15 @@ class OidcProvider:
         self._accepted_proofs: dict[str, _ClientProof] = {}
         """The proof that worked last, by the endpoint's address."""
         with suppress(OSError, ValueError, msgspec.DecodeError):  # the provider has the original
-            kept = msgspec.json.decode(cache.read_bytes(), type=_Published)
-            if kept.addresses.issuer == settings.issuer:
-                self._use(kept)
+            cached = msgspec.json.decode(cache.read_bytes(), type=_Published)
+            if cached.addresses.issuer == settings.issuer:
+                self._use(cached)
 
     async def read(self, *, unless_within_s: float = 0.0) -> None:
-        """Reads the addresses and keys anew. Raises Unavailable, also if the try within ``unless_within_s`` failed."""
+        """Reads the provider's addresses and keys again, unless it has tried that within ``unless_within_s``.
+
+        Raises Unavailable if the last try failed.
+        """
         async with self._reading:
             if self._clock.monotonic_s() - self._read_s >= unless_within_s:
                 try:
@@ -152,10 +155,13 @@ class OidcProvider:
                     self._outage = error.message
                 self._read_s = self._clock.monotonic_s()
         if self._outage:
-            raise _down(self._outage)
+            raise _outage_error(self._outage)
 
     async def person(self, id_token: str, *, is_fresh: bool = False) -> Person:
-        """Returns the person in a token. ``is_fresh``: the provider itself has just sent it. Raises Forbidden, Unavailable."""
+        """Returns the person in a token. Raises Forbidden, Unavailable.
+
+        ``is_fresh`` means that the provider itself has just sent the token, so an unknown key is looked up at once.
+        """
         with suppress(UnknownSigner):
             return person_in(id_token, self._keys, self.settings, self._clock.now_s())
         await self.read(unless_within_s=0.0 if is_fresh else READ_AGAIN_S)
@@ -184,8 +190,8 @@ class OidcProvider:
         return await self._post((await self._addresses()).token_endpoint, grant, ProviderTokens)
 
     def _scope(self, addresses: _Addresses) -> str:
-        wanted = self.settings.scopes or [one for one in SCOPES if one in addresses.scopes_supported]
-        return " ".join(dict.fromkeys(("openid", *wanted)))
+        scopes = self.settings.scopes or [scope for scope in SCOPES if scope in addresses.scopes_supported]
+        return " ".join(dict.fromkeys(("openid", *scopes)))
 
     async def _addresses(self) -> _Addresses:
         if self._published is None:
@@ -196,7 +202,9 @@ class OidcProvider:
     async def _read(self) -> None:
         addresses = await self._ask(f"{self.settings.issuer.rstrip('/')}/.well-known/openid-configuration", _Addresses)
         if addresses.issuer != self.settings.issuer:
-            raise _down(f"the provider calls itself {addresses.issuer!r}, and VEIL_OIDC_ISSUER is {self.settings.issuer!r}")
+            raise _outage_error(
+                f"the provider calls itself {addresses.issuer!r}, and VEIL_OIDC_ISSUER is {self.settings.issuer!r}"
+            )
         published = _Published(addresses, (await self._ask(addresses.jwks_uri, _Keys)).keys)
         if published != self._published:
             self._use(published)
@@ -209,7 +217,10 @@ class OidcProvider:
         self._published, self._keys = published, list(signing_keys(published.keys))
 
     async def _post(self, url: str, form: Mapping[str, str], kind: type[T]) -> T:
-        """A provider may bind a client to one proof, and does not publish which. A refused proof spends no code or token."""
+        """Posts ``form``, and tries each way of proving the client until the provider accepts one.
+
+        A provider may bind a client to one proof, and does not publish which. A refused proof spends no code or token.
+        """
         if not self._secret:
             return await self._ask(url, kind, {"client_id": self.settings.client_id, **form})
         refusals = []
@@ -227,10 +238,10 @@ class OidcProvider:
         raise refusals[0]
 
     def _proofs(self, url: str, addresses: _Addresses) -> list[_ClientProof]:
-        offered = addresses.token_endpoint_auth_methods_supported
-        if "client_secret_basic" not in offered:
+        methods = addresses.token_endpoint_auth_methods_supported
+        if "client_secret_basic" not in methods:
             return [_ClientProof.FORM]
-        proofs = [_ClientProof.FORM, _ClientProof.HEADER] if "client_secret_post" in offered else [_ClientProof.HEADER]
+        proofs = [_ClientProof.FORM, _ClientProof.HEADER] if "client_secret_post" in methods else [_ClientProof.HEADER]
         if url == addresses.device_authorization_endpoint:
             proofs.append(_ClientProof.HEADER_AND_ID)
         return sorted(proofs, key=lambda proof: proof is not self._accepted_proofs.get(url))
@@ -256,24 +267,24 @@ class OidcProvider:
                 if answer.status == 200:
                     return await answer.decode(kind, max_bytes=ANSWER_MAX_BYTES)
                 if answer.status == 500:
-                    said = _Refusal("HTTP 500")
+                    error_body = _Refusal("HTTP 500")
                     with suppress(VeilError):  # a proxy may have put its own page there
-                        said = await answer.decode(_Refusal, max_bytes=ANSWER_MAX_BYTES)
+                        error_body = await answer.decode(_Refusal, max_bytes=ANSWER_MAX_BYTES)
                 elif answer.status in _REFUSING:
-                    said = await answer.decode(_Refusal, max_bytes=ANSWER_MAX_BYTES)
+                    error_body = await answer.decode(_Refusal, max_bytes=ANSWER_MAX_BYTES)
                 else:
-                    raise _down(f"HTTP {answer.status}")
+                    raise _outage_error(f"HTTP {answer.status}")
         except TimeoutError as error:
             raise ProviderFailure(f"the provider does not answer at {url} in time", hint=_SEE_LOG) from error
         except VeilError as error:
-            raise _down(f"the provider does not answer at {url}: {error}") from error
-        why = f"{said.error}: {said.error_description}" if said.error_description else said.error
-        if said.error in _OUTAGES:
-            raise _down(f"the provider fails at {url}: {why[:200]!r}")
+            raise _outage_error(f"the provider does not answer at {url}: {error}") from error
+        reason = f"{error_body.error}: {error_body.error_description}" if error_body.error_description else error_body.error
+        if error_body.error in _OUTAGES:
+            raise _outage_error(f"the provider fails at {url}: {reason[:200]!r}")
         if answer.status == 500:
-            raise ProviderFailure(f"the provider fails at {url}: {why[:200]!r}", hint=_SEE_LOG)
-        refusal = ProviderRefusal(f"the provider refuses: {why[:200]!r}", hint="sign in again, or ask its administrator")
-        refusal.code = said.error
+            raise ProviderFailure(f"the provider fails at {url}: {reason[:200]!r}", hint=_SEE_LOG)
+        refusal = ProviderRefusal(f"the provider refuses: {reason[:200]!r}", hint="sign in again, or ask its administrator")
+        refusal.code = error_body.error
         raise refusal
 
 
@@ -288,7 +299,7 @@ def _needs_consent(addresses: _Addresses, scope: str) -> bool:
     return follows_standard and "offline_access" in scope.split()
 
 
-def _down(message: str) -> Unavailable:
+def _outage_error(message: str) -> Unavailable:
     return RequestFailed(message, hint="try again later, or check VEIL_OIDC_ISSUER and VEIL_OIDC_AUTHORITIES on the node")
 
 

@@ -1,7 +1,7 @@
-"""Asks the provider whether a session still stands, and stores the answer.
+"""Asks the provider whether a session is still valid, and stores the answer.
 
 Dex keeps one refresh token for each person and client, so a new sign-in displaces the token of the person's earlier sessions.
-Those then share the newest session's token. No other refusal is made good in this way: a stolen session that the provider has
+Those then share the newest session's token. No other refusal is repaired in this way: a stolen session that the provider has
 revoked must not come back with its victim's next sign-in.
 """
 
@@ -84,18 +84,18 @@ class SessionRenewals:
                 await asyncio.gather(*map(self._tokens.revoke, records))
 
     async def _trade_token(self, session: ProviderSession) -> None:
-        given = await self._provider.tokens({"grant_type": "refresh_token", "refresh_token": session.refresh_token})
-        traded, user = replace(session, refresh_token=given.refresh_token or session.refresh_token), None
-        if given.id_token:
+        provider_tokens = await self._provider.tokens({"grant_type": "refresh_token", "refresh_token": session.refresh_token})
+        renewed_session, user = replace(session, refresh_token=provider_tokens.refresh_token or session.refresh_token), None
+        if provider_tokens.id_token:
             try:
-                person = await self._provider.person(given.id_token, is_fresh=True)
+                person = await self._provider.person(provider_tokens.id_token, is_fresh=True)
             except Unavailable:
-                await self._store(session, traded)
+                await self._store(session, renewed_session)
                 raise
             if person.subject != session.subject:
                 raise Forbidden("the provider names another person", hint="sign in again")
             user = ApiUser(person.name, person.groups)
-        await self._store(session, replace(traded, confirmed_s=self._clock.now_s(), is_suspended=False), user)
+        await self._store(session, replace(renewed_session, confirmed_s=self._clock.now_s(), is_suspended=False), user)
 
     def _records(self, session: ProviderSession) -> list[IssuedToken]:
         """Returns the records that share the session. The newest is first, so after a crash the others find its token."""
@@ -103,5 +103,5 @@ class SessionRenewals:
 
     async def _store(self, before: ProviderSession, after: ProviderSession, user: ApiUser | None = None) -> None:
         """Changes every record of the session, also if the disk fails for the first."""
-        changed = [replace(record, session=after, user=user or record.user) for record in self._records(before)]
-        await asyncio.gather(*map(self._tokens.update, changed))
+        updated_records = [replace(record, session=after, user=user or record.user) for record in self._records(before)]
+        await asyncio.gather(*map(self._tokens.update, updated_records))

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 UPKEEP_S = 60.0
 
 OUTAGE_DAYS_MAX = 7
-"""A session that the provider has not confirmed for so long rests until it does."""
+"""A session that the provider has not confirmed for this long is unusable until the provider confirms it."""
 
 
 class SignIns:
@@ -59,15 +59,15 @@ class SignIns:
 
         def is_valid() -> bool:
             try:
-                now = self._user(token)
+                current_user = self._user(token)
             except VeilError:
                 return False
-            return now.name == user.name and set(now.groups) >= set(user.groups)
+            return current_user.name == user.name and set(current_user.groups) >= set(user.groups)
 
         return Credential(user, is_valid)
 
     async def sign_out(self, token: str) -> str:
-        """Ends a person's session, and returns the person's name; empty if ``token`` is none."""
+        """Ends a person's session, and returns the person's name; empty if ``token`` is not a session's."""
         if (record := self.tokens.find(token)) is None or record.session is None:
             return ""
         await self.tokens.revoke(record)
@@ -85,12 +85,12 @@ class SignIns:
 
     def _user(self, token: str) -> ApiUser:
         is_session = token.startswith(SESSION_PREFIX)
-        what, hint = ("session", "run `veil login`") if is_session else ("token", "`veil token create` makes a new one")
+        noun, hint = ("session", "run `veil login`") if is_session else ("token", "`veil token create` makes a new one")
         record, now_s = self.tokens.find(token), self._clock.now_s()
         if record is None:
-            raise Unauthenticated(f"the {what} has expired, was revoked, or is another node's", hint=hint)
+            raise Unauthenticated(f"the {noun} has expired, was revoked, or is another node's", hint=hint)
         if record.expires_s <= now_s:
-            raise Unauthenticated(f"the {what} expired at {rfc3339(record.expires_s)}", hint=hint)
+            raise Unauthenticated(f"the {noun} expired at {rfc3339(record.expires_s)}", hint=hint)
         if record.session is not None:
             if self._people is None or not self._people.renewals.is_own(record.session):
                 raise Unauthenticated("the node's provider has changed", hint=hint)

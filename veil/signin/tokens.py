@@ -25,7 +25,7 @@ TOKEN_DAYS_MAX = 3650
 TOKENS_PER_CREATOR_MAX = 256
 
 SESSIONS_PER_PERSON_MAX = 16
-"""One more ends the one that would expire first, so a closed browser's goes before a kubeconfig's."""
+"""A further session ends the one that would expire first, so a closed browser's session goes before a kubeconfig's."""
 
 SESSIONS_MAX = 2048
 
@@ -33,7 +33,7 @@ _LABEL = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")
 
 
 class ProviderSession(msgspec.Struct, frozen=True, kw_only=True):
-    """What the node needs to ask the provider whether a person is still in."""
+    """Holds what the node needs to ask the provider whether a person is still signed in."""
 
     issuer: str
     client_id: str
@@ -48,7 +48,7 @@ class ProviderSession(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class IssuedToken(msgspec.Struct, frozen=True, kw_only=True, tag="veil.token/1"):
-    """A person's token if it has a ``session``, and otherwise a program's."""
+    """Records a token. It is a person's if it has a ``session``, and otherwise a program's."""
 
     name: str
     digest: str
@@ -60,7 +60,7 @@ class IssuedToken(msgspec.Struct, frozen=True, kw_only=True, tag="veil.token/1")
 
     @property
     def grant(self) -> Grant:
-        """The role of a program's token. That of a session is empty."""
+        """Returns the role of a program's token. That of a session is empty."""
         return self.user.grants[0] if self.user.grants else Grant("")
 
     def shown(self) -> Obj:
@@ -78,7 +78,7 @@ class IssuedToken(msgspec.Struct, frozen=True, kw_only=True, tag="veil.token/1")
 
 
 class IssuedTokens:
-    """The tokens in ``folder``. Each change is on the disk when its method returns, or raises StorageUnavailable."""
+    """Stores the tokens in ``folder``. Each change is on the disk when its method returns, or raises StorageUnavailable."""
 
     def __init__(self, folder: Path, clock: Clock, random: Random) -> None:
         self._folder = folder
@@ -88,10 +88,10 @@ class IssuedTokens:
         self._by_digest: dict[str, IssuedToken] = {}
         for path in folder.glob("*.json"):
             try:
-                one = msgspec.json.decode(path.read_bytes(), type=IssuedToken)
-                if path != self._path(one):
+                record = msgspec.json.decode(path.read_bytes(), type=IssuedToken)
+                if path != self._path(record):
                     raise ValueError("it has another name")  # a copy would outlive the token's revocation
-                self._by_digest[one.digest] = one
+                self._by_digest[record.digest] = record
             except (OSError, ValueError, msgspec.DecodeError) as error:
                 log.warning("%s cannot be read, so its token is refused: %s", path, error)
 
@@ -100,9 +100,11 @@ class IssuedTokens:
         return self._by_digest.get(_digest(token))
 
     def valid(self) -> list[IssuedToken]:
-        """Returns those that have not expired, the oldest first."""
+        """Returns the records that have not expired, the oldest first."""
         now_s = self._clock.now_s()
-        return sorted((one for one in self._by_digest.values() if one.expires_s > now_s), key=lambda one: one.created_s)
+        return sorted(
+            (record for record in self._by_digest.values() if record.expires_s > now_s), key=lambda record: record.created_s
+        )
 
     async def for_program(self, wish: TokenWish, creator: str) -> tuple[str, IssuedToken]:
         """Returns a new token and its record. The caller has checked that ``creator`` may grant it. Raises InvalidInput."""
@@ -112,7 +114,7 @@ class IssuedTokens:
         if not 0 < wish.expires_seconds <= TOKEN_DAYS_MAX * 86400:
             raise InvalidInput(f"a token is valid from a second to TOKEN_DAYS_MAX={TOKEN_DAYS_MAX} days", hint="for example 30d")
         async with self._writing:
-            if sum(one.created_by == creator and not one.session for one in self.valid()) >= TOKENS_PER_CREATOR_MAX:
+            if sum(record.created_by == creator and not record.session for record in self.valid()) >= TOKENS_PER_CREATOR_MAX:
                 raise LimitExceeded(f"you have TOKENS_PER_CREATOR_MAX={TOKENS_PER_CREATOR_MAX} tokens", hint="revoke one")
             name = self._name(wish.name or "program")
             user = ApiUser(f"token:{name}", grants=(Grant(wish.role, wish.namespace),))
@@ -121,18 +123,18 @@ class IssuedTokens:
     async def for_person(self, user: ApiUser, session: ProviderSession, lasts_s: float) -> tuple[str, IssuedToken]:
         """Returns the token of a new session, and its record. Raises LimitExceeded."""
         async with self._writing:
-            sessions = [one for one in self.valid() if one.session]
-            own = [one for one in sessions if one.user.name == user.name]
-            if len(own) >= SESSIONS_PER_PERSON_MAX:
-                await self._remove(min(own, key=lambda one: one.expires_s))
+            sessions = [record for record in self.valid() if record.session]
+            own_sessions = [record for record in sessions if record.user.name == user.name]
+            if len(own_sessions) >= SESSIONS_PER_PERSON_MAX:
+                await self._remove(min(own_sessions, key=lambda record: record.expires_s))
             elif len(sessions) >= SESSIONS_MAX:
                 raise LimitExceeded(f"this node has SESSIONS_MAX={SESSIONS_MAX} sessions", hint="sign in at another node")
             return await self._issue(self._name("session"), user, user.name, lasts_s, session)
 
     async def update(self, record: IssuedToken) -> None:
-        """Replaces a record, unless it was revoked meanwhile. It counts also if the disk fails."""
+        """Replaces a record, unless it was revoked meanwhile. The change holds in memory even if the disk fails."""
         async with self._writing:
-            if (kept := self._by_digest.get(record.digest)) is not None and kept.expires_s == record.expires_s:
+            if (stored := self._by_digest.get(record.digest)) is not None and stored.expires_s == record.expires_s:
                 self._by_digest[record.digest] = record
                 await self._store(record, msgspec.json.encode(record))
 
@@ -142,8 +144,8 @@ class IssuedTokens:
                 await self._remove(record)
 
     async def forget_expired(self) -> None:
-        for one in [one for one in self._by_digest.values() if one.expires_s <= self._clock.now_s()]:
-            await self.revoke(one)
+        for record in [record for record in self._by_digest.values() if record.expires_s <= self._clock.now_s()]:
+            await self.revoke(record)
 
     async def _issue(
         self, name: str, user: ApiUser, creator: str, lasts_s: float, session: ProviderSession | None
@@ -158,7 +160,7 @@ class IssuedTokens:
         return token, record
 
     async def _remove(self, record: IssuedToken) -> None:
-        """If the disk fails, the token counts as expired, and :meth:`forget_expired` tries again."""
+        """Removes a token. If the disk fails, the token counts as expired, and :meth:`forget_expired` tries again."""
         self._by_digest[record.digest] = msgspec.structs.replace(record, expires_s=self._clock.now_s())
         await self._store(record, None)
         del self._by_digest[record.digest]
