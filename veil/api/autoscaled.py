@@ -13,21 +13,24 @@ from veil.wire.compatibility import release_of
 
 
 def with_count(new: Obj, live: Obj | None, store: ObjectStore) -> Obj:
-    """Returns the Workload ``new`` with the replicas of ``live``, if it names none and an autoscaler may have set them.
+    """Returns the Workload ``new`` with the replicas of ``live``, if it sets none and an autoscaler may have set them.
 
-    A node that is no home node cannot read what an autoscaler scales, so there any autoscaler of the namespace counts.
+    Only a home node can read what an autoscaler scales, so on other nodes any autoscaler of the namespace counts.
     """
     spec = new.get("spec")
     if live is None or not isinstance(spec, dict) or spec.get("replicas") is not None:
         return new
     autoscalers = store.list(KIND, live["metadata"]["namespace"])
-    if scaling(autoscalers, live) or any("spec" in withheld_from(one) for one in autoscalers):
+    if scaling(autoscalers, live) or any("spec" in withheld_from(autoscaler) for autoscaler in autoscalers):
         return {**new, "spec": {**spec, "replicas": live["spec"]["replicas"]}}
     return new
 
 
 def warn_of_count(written: Obj, workload: Obj, store: ObjectStore) -> None:
-    """Warns if ``written`` sets the replicas of the valid ``workload`` beside an autoscaler; 0 is how users pause one."""
+    """Warns if ``written`` sets the replicas of the valid ``workload`` although an autoscaler scales it.
+
+    0 gets no warning, because that is how users pause an autoscaler.
+    """
     if not dig(written, ["spec", "replicas"]):
         return
     for name in scaling(store.list(KIND, workload["metadata"]["namespace"]), workload):

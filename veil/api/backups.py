@@ -16,7 +16,7 @@ class BackupSource(Protocol):
     """Answers about one claim's backups. Each method returns a BackupReport, and raises NotFound for a claim without a rule."""
 
     def report(self, namespace: str, name: str) -> Obj:
-        """Returns what is recorded, and how the jobs fare that this node follows."""
+        """Returns what is recorded, and the state of the jobs that this node follows."""
         ...
 
     async def listed(self, namespace: str, name: str) -> Obj:
@@ -46,7 +46,10 @@ def check_rules(obj: Obj, live: Obj | None) -> None:
 
 
 async def record_rules(obj: Obj, live: Obj | None, store: ObjectStore, writer: ObjectWriter, now_s: float) -> tuple[str, ...]:
-    """Anchors the rules of ``obj`` if they have changed. Returns warnings for the client. Raises what the writer raises."""
+    """Writes the backup rules of ``obj`` to the chain if they have changed.
+
+    Returns warnings for the client. Raises what the writer raises.
+    """
     if (wanted := rules_to_record(obj, live, store, now_s)) is None:
         return ()
     namespace, name = obj["metadata"]["namespace"], rules_name(wanted.kind, wanted.name)

@@ -34,14 +34,14 @@ def _frozen_on_request(live: Obj, spec: Obj) -> Iterator[Broken]:
 
 
 def _size_only_grows(live: Obj, spec: Obj) -> Iterator[Broken]:
-    return _shrunk(("spec", "resources", "requests", "storage"), size_of(live["spec"]), size_of(spec))
+    return _refuse_shrinking(("spec", "resources", "requests", "storage"), size_of(live["spec"]), size_of(spec))
 
 
 _VOLUMES: Path = ("spec", "template", "volumes")
 
 
 def _claims_stay(live: Obj, spec: Obj) -> Iterator[Broken]:
-    """A replica finds its data by the name of its claim. A further claim is harmless."""
+    """Refuses to rename or remove a claim, because a replica finds its data by that name. A further claim is harmless."""
     if is_unchecked(live) and not has_data(spec):
         yield (*_VOLUMES, 0, "claim"), "its replicas would run without their data: keep their claims, or ask a home node"
     for name, (index, _) in _claims(live["spec"]).items():
@@ -50,6 +50,7 @@ def _claims_stay(live: Obj, spec: Obj) -> Iterator[Broken]:
 
 
 def _stays(volume: str, live: Obj) -> str:
+    """Returns the message that refuses to rename or remove the claim ``volume``."""
     way_out = f"keep that name, or first run `veil delete workload/{live['metadata']['name']}`, which keeps the claims"
     return f"the claim {volume} cannot be renamed or removed, because it holds data: {way_out}"
 
@@ -58,17 +59,17 @@ def _claims_only_grow(live: Obj, spec: Obj) -> Iterator[Broken]:
     before = _claims(live["spec"])
     for name, (index, size) in _claims(spec).items():
         if name in before:
-            yield from _shrunk((*_VOLUMES, index, "claim", "size"), before[name][1], size)
+            yield from _refuse_shrinking((*_VOLUMES, index, "claim", "size"), before[name][1], size)
 
 
 def _sole_use_stays(live: Obj, spec: Obj) -> Iterator[Broken]:
-    """Programs that run were started under the mode that it has."""
+    """Refuses to add or remove ReadWriteOncePod, because running programs were started under the claim's present mode."""
     if is_for_one_pod(live["spec"]) != is_for_one_pod(spec):
         yield ("spec", "accessModes"), "ReadWriteOncePod cannot be added or removed: copy the data into a claim with that mode"
 
 
-def _one_life(live: Obj, spec: Obj) -> Iterator[Broken]:
-    """Another template, and a pause, would place the Pod again."""
+def _once_pod_stays(live: Obj, spec: Obj) -> Iterator[Broken]:
+    """Refuses any change to a Pod with ``once``, because another template or a pause would place the Pod again."""
     if (is_once(live) or is_once({"spec": spec})) and spec != live["spec"]:
         yield ("spec",), "a Pod with once is immutable: delete it, and create it again"
 
@@ -79,7 +80,7 @@ class KindChanges(NamedTuple):
     immutable: tuple[ChangeRule, ...] = ()
     growing: tuple[ChangeRule, ...] = ()
     replacing: tuple[str, ...] = ()
-    """A change of these fields of the spec replaces Instances. The envelope decides it, and a test holds both equal."""
+    """A change of these fields of the spec replaces Instances. The envelope decides that; a test checks that both agree."""
 
 
 RULES: Mapping[str, KindChanges] = {
@@ -93,7 +94,7 @@ RULES: Mapping[str, KindChanges] = {
     "PodDisruptionBudget": KindChanges(),
     "HorizontalPodAutoscaler": KindChanges(),
     "Workload": KindChanges(
-        immutable=(_claims_stay, _one_life),
+        immutable=(_claims_stay, _once_pod_stays),
         growing=(_claims_only_grow,),
         replacing=("template", "placement", "strategy", "confidential", "together", "trial", "everyNode"),
     ),
@@ -106,16 +107,21 @@ RULES: Mapping[str, KindChanges] = {
 def check_change(live: Obj, spec: Obj, written_at: Callable[[Path], Path]) -> None:
     """Raises ManifestInvalid or Forbidden unless ``live`` may get ``spec``, which is valid and has its defaults."""
     rules = RULES[live["kind"]]
-    broken = [one for rule in (*rules.immutable, *rules.growing) for one in rule(live, spec)]
+    broken = [problem for rule in (*rules.immutable, *rules.growing) for problem in rule(live, spec)]
     if broken:
         raise ManifestInvalid([FieldError(path_text(written_at(path)), message) for path, message in broken])
 
 
 def check_unread_claims(live: Obj, spec: Obj, claims: Iterable[Obj], written_at: Callable[[Path], Path]) -> None:
-    """Raises ManifestInvalid if ``spec`` lacks a volume for which ``live`` has made one of ``claims``. Every node reads those."""
+    """Raises ManifestInvalid if ``spec`` lacks a volume for which ``live`` has made one of ``claims``.
+
+    This check works on every node, because every node can read the claims.
+    """
     uid = UUID(live["metadata"]["uid"]).bytes
-    if lost := sorted({address.volume for one in claims if (address := address_of(one)).uid == uid} - _claims(spec).keys()):
-        raise ManifestInvalid([FieldError(path_text(written_at((*_VOLUMES, 0, "claim"))), _stays(one, live)) for one in lost])
+    if lost := sorted({address.volume for claim in claims if (address := address_of(claim)).uid == uid} - _claims(spec).keys()):
+        raise ManifestInvalid(
+            [FieldError(path_text(written_at((*_VOLUMES, 0, "claim"))), _stays(volume, live)) for volume in lost]
+        )
 
 
 def is_unchecked(live: Obj) -> bool:
@@ -124,11 +130,11 @@ def is_unchecked(live: Obj) -> bool:
 
 
 def _claims(spec: Obj) -> dict[str, tuple[int, str | float]]:
-    """Returns the place among the volumes, and the size, of each claim that a replica has for itself."""
+    """Returns the index among the volumes, and the size, of each claim that a replica has for itself."""
     volumes = (spec.get("template") or {}).get("volumes") or ()
-    return {one["name"]: (index, one["claim"]["size"]) for index, one in enumerate(volumes) if "claim" in one}
+    return {volume["name"]: (index, volume["claim"]["size"]) for index, volume in enumerate(volumes) if "claim" in volume}
 
 
-def _shrunk(path: Path, before: str | float, after: str | float) -> Iterator[Broken]:
+def _refuse_shrinking(path: Path, before: str | float, after: str | float) -> Iterator[Broken]:
     if parse_bytes(after) < parse_bytes(before):
         yield path, f"a claim can only grow, and this one has {before}: write {before} or more, not {after}"

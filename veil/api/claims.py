@@ -1,6 +1,6 @@
 """The node that is asked for a StatefulSet makes its replicas' claims at once, with their templates' metadata.
 
-What it cannot make, the acting home node makes when the replica has a node (:mod:`veil.node.records.claim_places`).
+If it cannot make a claim, the acting home node makes it once the replica has a node (:mod:`veil.node.records.claim_places`).
 """
 
 import asyncio
@@ -36,14 +36,18 @@ def unmade(workload: Obj, store: ObjectStore) -> list[Slot]:
 async def make(workload: Obj, slots: Sequence[Slot], store: ObjectStore, writer: ObjectWriter) -> tuple[str, ...]:
     """Makes these claims of a stored workload. Returns a warning for each reason why one could not be made."""
     failures = await asyncio.gather(*(_make(workload, slot, store, writer) for slot in slots if goes_by_claims(workload)))
-    return tuple(f"a claim may lack its template's labels and annotations: {why}" for why in dict.fromkeys(failures) if why)
+    return tuple(
+        f"a claim may lack its template's labels and annotations: {failure}" for failure in dict.fromkeys(failures) if failure
+    )
 
 
 async def _make(workload: Obj, slot: Slot, store: ObjectStore, writer: ObjectWriter) -> str:
-    """Returns why it has failed, or nothing. If the home node was faster, its claim gets the metadata."""
+    """Makes one claim, and returns why that has failed, or "". If the home node was faster, its claim gets the metadata."""
     new = new_claim(workload, own_address(workload, *slot), store)
-    given = claim_metadata(workload, slot[0])["annotations"]
-    annotations = {name: value for name, value in given.items() if name not in backups.ANNOTATIONS}  # the template's rule holds
+    template_annotations = claim_metadata(workload, slot[0])["annotations"]
+    annotations = {
+        name: value for name, value in template_annotations.items() if name not in backups.ANNOTATIONS
+    }  # the template's rule holds
     key = KIND, new["metadata"]["namespace"], new["metadata"]["name"]
 
     async def write() -> Obj:
@@ -56,8 +60,8 @@ async def _make(workload: Obj, slot: Slot, store: ObjectStore, writer: ObjectWri
         written = await retry_if_overtaken(write)
     except VeilError as error:
         return error.message
-    shown = store.find(*key)
-    newest = shown if shown and shown["metadata"]["generation"] >= written["metadata"]["generation"] else written
+    stored = store.find(*key)
+    newest = stored if stored and stored["metadata"]["generation"] >= written["metadata"]["generation"] else written
     notes = {**(newest["metadata"].get("annotations") or {}), **annotations}
     store.put({**newest, "metadata": newest["metadata"] | ({"annotations": notes} if notes else {})})
     return ""

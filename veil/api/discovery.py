@@ -1,7 +1,8 @@
 """Discovery tells clients which groups, versions and kinds there are, and what may be done with them.
 
-Documents are made once. kopf waits forever unless ``namespaces`` is in v1; old clients ask with a trailing slash; a short name
-in two groups makes kubectl warn, so only Kubernetes' own kinds have ``ns``, ``no`` and the like.
+The documents are made once. They allow for three habits of clients: kopf waits forever unless ``namespaces`` is in v1. Old
+clients ask with a trailing slash. kubectl warns of a short name in two groups, so only Kubernetes' own kinds have ``ns``, ``no``
+and the like.
 """
 
 from collections.abc import Iterable
@@ -41,11 +42,11 @@ def documents(kinds: Iterable[Kind] = KINDS) -> dict[str, Obj]:
     versions: dict[str, list[Kind]] = {}
     for kind in kinds:
         versions.setdefault(kind.resource.api_version, []).append(kind)
-    found: dict[str, Obj] = {"/version": _version(), "/api": _core_versions()}
+    by_path: dict[str, Obj] = {"/version": _version(), "/api": _core_versions()}
     served: dict[str, list[str]] = {}
     for api_version, members in versions.items():
         resource = members[0].resource
-        found[resource.prefix] = {
+        by_path[resource.prefix] = {
             "kind": "APIResourceList",
             "apiVersion": "v1",
             "groupVersion": api_version,
@@ -53,12 +54,12 @@ def documents(kinds: Iterable[Kind] = KINDS) -> dict[str, Obj]:
         }
         if resource.group:
             served.setdefault(resource.group, []).append(resource.version)
-    groups = [_group(name, of_group) for name, of_group in (served | {"authorization.k8s.io": ["v1"]}).items()]
-    found["/apis/authorization.k8s.io/v1"] = _reviews()
-    found["/apis"] = {"kind": "APIGroupList", "apiVersion": "v1", "groups": groups}
+    groups = [_group(name, group_versions) for name, group_versions in (served | {"authorization.k8s.io": ["v1"]}).items()]
+    by_path["/apis/authorization.k8s.io/v1"] = _reviews()
+    by_path["/apis"] = {"kind": "APIGroupList", "apiVersion": "v1", "groups": groups}
     for group in groups:
-        found[f"/apis/{group['name']}"] = {"kind": "APIGroup", "apiVersion": "v1", **group}
-    return found
+        by_path[f"/apis/{group['name']}"] = {"kind": "APIGroup", "apiVersion": "v1", **group}
+    return by_path
 
 
 def verbs_of(kind: Kind) -> list[str]:
@@ -87,8 +88,8 @@ def entries_of(kind: Kind) -> list[Obj]:
     if not kind.view:
         entries.append({"name": f"{resource.plural}/status", **shared, "verbs": ["get", "patch", "update"]})
     if kind.scales:
-        of = {"group": "autoscaling", "version": "v1", "kind": "Scale"}
-        entries.append({"name": f"{resource.plural}/scale", **shared, **of, "verbs": ["get", "patch", "update"]})
+        body_type = {"group": "autoscaling", "version": "v1", "kind": "Scale"}
+        entries.append({"name": f"{resource.plural}/scale", **shared, **body_type, "verbs": ["get", "patch", "update"]})
     if kind.drains:
         entries.append({"name": f"{resource.plural}/drain", **shared, "verbs": ["create"]})
     if kind.evicts:
@@ -98,8 +99,8 @@ def entries_of(kind: Kind) -> list[Obj]:
     if kind.audits:
         entries += [{"name": f"{resource.plural}/{name}", **shared, "verbs": ["get"]} for name in AUDITS]
     if kind.restarts:
-        of = {"group": "policy", "version": "v1", "kind": "Eviction"}
-        entries.append({"name": f"{resource.plural}/{EVICTION}", **shared, **of, "verbs": ["create"]})
+        body_type = {"group": "policy", "version": "v1", "kind": "Eviction"}
+        entries.append({"name": f"{resource.plural}/{EVICTION}", **shared, **body_type, "verbs": ["create"]})
         entries.append({"name": f"{resource.plural}/{ephemeral.SUBRESOURCE}", **shared, "verbs": ["get", "patch", "update"]})
     if kind.logs:
         entries.append({"name": f"{resource.plural}/log", **shared, "verbs": ["get"]})
@@ -108,7 +109,7 @@ def entries_of(kind: Kind) -> list[Obj]:
 
 
 def _group(name: str, versions: Iterable[str]) -> Obj:
-    """Clients prefer the first version."""
+    """Returns the discovery entry of an API group. Clients prefer the first version."""
     served = [{"groupVersion": f"{name}/{version}", "version": version} for version in versions]
     return {"name": name, "versions": served, "preferredVersion": served[0]}
 

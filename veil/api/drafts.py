@@ -15,7 +15,7 @@ PATH = CLUSTERPOLICIES.path(name=POLICY_NAME, subresource="draft")
 
 
 class ImageChange(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Says which images may run besides, or no longer; or that every one may again."""
+    """Says which images to allow in addition and which to refuse, or that every image is allowed again."""
 
     allow: tuple[str, ...] = ()
     refuse: tuple[str, ...] = ()
@@ -23,7 +23,7 @@ class ImageChange(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class SettingsChange(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Says which settings change, by the fields of :class:`veil.wire.policy.ClusterPolicy` and as its objects call them."""
+    """Says which fields of :class:`veil.wire.policy.ClusterPolicy` change. In JSON they have the names of the API's object."""
 
     profile: Literal["default", "precise"] | None = None
     finality: Literal["latest", "safe", "finalized"] | None = None
@@ -37,8 +37,8 @@ class SettingsChange(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         return {name: value for name, value in asdict(self).items() if value is not None}
 
 
-class _Wanted(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Holds a request for a draft. ``account`` will sign it, if that is known. The registry is asked then whether it may."""
+class _DraftRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """Holds a request for a draft. If the ``account`` that will sign it is known, the registry is asked whether it may."""
 
     images: ImageChange | None = None
     settings: SettingsChange | None = None
@@ -59,7 +59,7 @@ class DraftSource(Protocol):
 async def respond(source: DraftSource, body: Any) -> Obj:
     """Returns the draft that ``body`` asks for. Raises InvalidInput, and what the source raises."""
     try:
-        wanted = msgspec.convert(body, _Wanted)
+        wanted = msgspec.convert(body, _DraftRequest)
     except msgspec.ValidationError as error:
         raise InvalidInput(f"invalid policy draft: {error}", hint=FORM) from error
     changes = [change for change in (wanted.images, wanted.settings) if change is not None]

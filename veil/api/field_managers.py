@@ -44,7 +44,7 @@ def apply(live: Obj | None, applied: Obj, *, manager: str, force: bool, now: str
 
 
 def _applied_by_kubectl(live: Obj) -> set[Path]:
-    """Returns the labels and fields that `kubectl apply` has set, so that `veil apply` removes those that it lacks."""
+    """Returns the labels and fields that `kubectl apply` has set, so that `veil apply` removes those that its manifest lacks."""
     text = (live["metadata"].get("annotations") or {}).get(LAST_APPLIED)
     try:
         fields = fields_of(validate(Located(msgspec.json.decode(text)), rules=False)) if text else {}
@@ -56,8 +56,9 @@ def _applied_by_kubectl(live: Obj) -> set[Path]:
 
 
 def noted(live: Obj, new: Obj, *, manager: str, now: str) -> list[Obj]:
-    """Returns the managedFields of ``new``, by which ``manager`` replaces ``live`` otherwise than by an apply.
+    """Returns the managedFields of ``new`` after ``manager`` has replaced ``live`` by a write that is not an apply.
 
-    An entry of `veil` has another name than that of `veil apply`, by which --prune knows what it may remove.
+    The manager `veil` is recorded as `veil-edit` here, because --prune goes by the entry of `veil apply` to know what it may
+    remove.
     """
     return ownership.noted(live, new, manager=f"{VEIL}-edit" if manager == VEIL else manager, now=now)

@@ -15,7 +15,7 @@ from veil.manifest.schemas import KINDS, schema
 from veil.manifest.validation.explain import near
 
 _METADATA = ("metadata.name", "metadata.namespace")
-_OF_VIEWS: Mapping[names.Resource, tuple[str, ...]] = {
+_FIELDS_OF_VIEWS: Mapping[names.Resource, tuple[str, ...]] = {
     names.PODS: (
         "spec.nodeName",
         "spec.restartPolicy",
@@ -48,17 +48,17 @@ def check_fields(kind: Kind, selector: str) -> None:
     """Raises InvalidInput for a field that objects of ``kind`` do not have."""
     for field in fields_of(selector):
         if not _is_known(kind, field):
-            likely = near(field, [*_METADATA, *_OF_VIEWS.get(kind.resource, ()), *_top(kind)])
-            raise InvalidInput(f"field label not supported: {field}{likely}", hint=f"of {kind.resource.plural}")
+            suggestion = near(field, [*_METADATA, *_FIELDS_OF_VIEWS.get(kind.resource, ()), *_two_level_fields(kind)])
+            raise InvalidInput(f"field label not supported: {field}{suggestion}", hint=f"of {kind.resource.plural}")
 
 
 def as_served(kind: Kind, selector: str) -> str:
-    """Returns ``selector`` with the names that objects have: Kubernetes selects Jobs by another."""
+    """Returns ``selector`` with the names that objects have: Kubernetes selects a Job's ``succeeded`` as ``successful``."""
     return selector.replace("status.successful", "status.succeeded") if kind.resource == names.JOBS else selector
 
 
 def _is_known(kind: Kind, field: str) -> bool:
-    if field in (*_METADATA, *_OF_VIEWS.get(kind.resource, ())):
+    if field in (*_METADATA, *_FIELDS_OF_VIEWS.get(kind.resource, ())):
         return True
     first, _, rest = field.partition(".")
     properties = _schema(kind).get("properties", {})
@@ -66,14 +66,14 @@ def _is_known(kind: Kind, field: str) -> bool:
     return first in properties and (below is None or first == "status" or rest.partition(".")[0] in below)
 
 
-def _top(kind: Kind) -> list[str]:
-    """The first two words of every field in the schema."""
-    found = _schema(kind).get("properties", {})
-    return [f"{first}.{second}" for first, part in found.items() for second in part.get("properties", {})]
+def _two_level_fields(kind: Kind) -> list[str]:
+    """Returns the paths of the schema's fields at the second level, such as ``spec.replicas``."""
+    properties = _schema(kind).get("properties", {})
+    return [f"{first}.{second}" for first, part in properties.items() for second in part.get("properties", {})]
 
 
 def _schema(kind: Kind) -> dict[str, Any]:
-    """Empty for views."""
+    """Returns the kind's schema, which is empty for views."""
     if kind.view:
         return {}
     form = form_of(kind.resource.api_version, kind.resource.kind)

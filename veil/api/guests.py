@@ -1,4 +1,4 @@
-"""Shows an organisation's people the guests of its machines, among the Instances.
+"""Lists guests among the Instances, for the lender's people. A guest is another organisation's replica on its machines.
 
 The store keeps guests under a kind of their own, so no controller, status, Service or shell ever finds one. Where the node also
 has the Instance, as its coordinator or viewer, the guest only adds its label.
@@ -14,7 +14,7 @@ from veil.store.objects import ObjectStore, WatchEvent
 from veil.types import LABEL_BORROWER, Obj
 
 GUEST = "GuestInstance"
-"""Is stored like an Instance, and has the names and images of its containers under ``pod``."""
+"""An object of this kind is stored like an Instance, and has the names and images of its containers under ``pod``."""
 
 _INSTANCE = "Instance"
 _BORROWER = Column("Borrower", f"label:{LABEL_BORROWER}", description="the organisation of a guest on your machines")

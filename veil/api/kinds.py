@@ -39,33 +39,36 @@ class Kind:
     stored: str
     columns: tuple[Column, ...] = ()
     anchored: bool = False
-    """Held by the chain: users' writes go through :mod:`veil.objects.writer`."""
+    """True if the chain holds it: users' writes go through :mod:`veil.objects.writer`."""
     controllers_create: bool = False
-    """Created, deleted and written by this node's controllers alone."""
+    """True if only this node's controllers create, delete and write it."""
     view: bool = False
-    """Derived from another kind: read-only for everybody."""
+    """True if it is derived from another kind, and so is read-only for everybody."""
     controllers_note: bool = False
-    """Controllers may add to it."""
+    """True if controllers may add objects to this view."""
     logs: bool = False
     audits: bool = False
-    """Can be audited, and has transcripts."""
+    """True if it can be audited, and has transcripts."""
     previews: bool = False
-    """Can say what it would change."""
+    """True if it has a preview of what it would change."""
     cordons: bool = False
-    """Users may change ``spec.unschedulable``, and nothing else."""
+    """True if users may change ``spec.unschedulable``, and nothing else."""
     drains: bool = False
     evicts: bool = False
-    """Can be ended on the node that is asked."""
+    """True if a user can end it on the node that receives the request."""
     restarts: bool = False
-    """Begins anew when it is deleted."""
+    """True if deleting it restarts it."""
     needless: str = ""
-    """Why it changes nothing. Charts bring it, and look for it later: the node that is asked keeps it, and tells nobody."""
+    """Why objects of this kind have no effect in Veil.
+
+    Charts create them and look for them later, so the node that receives one keeps it, and sends it to no other node.
+    """
     refusal: str = ""
-    """Answers each write. Discovery lists the kind, because kubectl and Helm would otherwise send no request."""
+    """The message that refuses each write. Discovery lists the kind, because kubectl and Helm would otherwise send no request."""
     grants: bool = False
-    """Is a role or a binding, which the organisation's nodes share."""
+    """True for roles and bindings, which the organisation's nodes share."""
     scales: bool = False
-    """Has a number of replicas."""
+    """True if it has a number of replicas."""
     categories: tuple[str, ...] = ("veil",)
 
     @property
@@ -163,7 +166,7 @@ DAEMONSET = Kind(
     ),
     categories=(),
 )
-_OF_CRONJOBS = (
+_CRONJOB_COLUMNS = (
     Column("Schedule", "spec.schedule", description="when a run is due"),
     Column("TimeZone", "spec.timeZone", description="the schedule's time zone; UTC if none is set"),
     Column("Suspend", "spec.suspend", "boolean", description="whether new runs are suspended"),
@@ -171,8 +174,8 @@ _OF_CRONJOBS = (
     Column("Last Schedule", "status.lastScheduleTime", "date", description="time since the last run was due"),
     _AGE,
 )
-CRONJOB = Kind(resource=names.CRONJOBS, stored="CronJob", anchored=True, columns=_OF_CRONJOBS)
-BATCH_CRONJOB = Kind(resource=names.BATCH_CRONJOBS, stored="CronJob", anchored=True, columns=_OF_CRONJOBS, categories=())
+CRONJOB = Kind(resource=names.CRONJOBS, stored="CronJob", anchored=True, columns=_CRONJOB_COLUMNS)
+BATCH_CRONJOB = Kind(resource=names.BATCH_CRONJOBS, stored="CronJob", anchored=True, columns=_CRONJOB_COLUMNS, categories=())
 REPLICASET = Kind(
     resource=names.REPLICASETS,
     stored="Revision",
@@ -193,15 +196,17 @@ CONTROLLERREVISION = Kind(
     columns=(Column("Revision", "revision", "integer", description="the generation that introduced it"), _AGE),
     categories=(),
 )
-_OF_CLAIMS = (
+_CLAIM_COLUMNS = (
     Column("Status", "lasting:status.phase", description="whether it is on a node yet, or is being deleted"),
     Column("Node", "status.veilNode", description="the node that has it; empty if that node has left"),
     Column("Capacity", "spec.resources.requests.storage", description="its capacity"),
     Column("StorageClass", "spec.storageClassName"),
     _AGE,
 )
-CLAIM = Kind(resource=names.CLAIMS, stored="PersistentVolumeClaim", anchored=True, columns=_OF_CLAIMS)
-CORE_CLAIM = Kind(resource=names.CORE_CLAIMS, stored="PersistentVolumeClaim", anchored=True, columns=_OF_CLAIMS, categories=())
+CLAIM = Kind(resource=names.CLAIMS, stored="PersistentVolumeClaim", anchored=True, columns=_CLAIM_COLUMNS)
+CORE_CLAIM = Kind(
+    resource=names.CORE_CLAIMS, stored="PersistentVolumeClaim", anchored=True, columns=_CLAIM_COLUMNS, categories=()
+)
 GITSOURCE = Kind(
     resource=names.GITSOURCES,
     stored="GitSource",
@@ -318,16 +323,16 @@ HTTPROUTE = Kind(
     columns=(Column("Hostnames", "hosts:spec.rules"), _AGE),
     categories=(),
 )
-_OF_POLICIES = (
+_POLICY_COLUMNS = (
     Column("Ingress", "count:spec.ingress", "integer", description="rules for incoming connections"),
     Column("Egress", "count:spec.egress", "integer", description="rules for outgoing connections"),
     _AGE,
 )
-NETWORKPOLICY = Kind(resource=names.NETWORKPOLICIES, stored="NetworkPolicy", anchored=True, columns=_OF_POLICIES)
+NETWORKPOLICY = Kind(resource=names.NETWORKPOLICIES, stored="NetworkPolicy", anchored=True, columns=_POLICY_COLUMNS)
 KUBERNETES_POLICY = Kind(
-    resource=names.KUBERNETES_POLICIES, stored="NetworkPolicy", anchored=True, columns=_OF_POLICIES, categories=()
+    resource=names.KUBERNETES_POLICIES, stored="NetworkPolicy", anchored=True, columns=_POLICY_COLUMNS, categories=()
 )
-_OF_AUTOSCALERS = (
+_AUTOSCALER_COLUMNS = (
     Column("Reference", "reference:spec.scaleTargetRef", description="the workload that it scales"),
     Column("Targets", "targets:spec", description="what a replica uses on average, and what it should use"),
     Column("MinPods", "spec.minReplicas"),
@@ -337,7 +342,7 @@ _OF_AUTOSCALERS = (
     Column("Limited", "reason:ScalingLimited", priority=1, description="what holds the number back, in one word"),
     _AGE,
 )
-AUTOSCALER = Kind(resource=names.AUTOSCALERS, stored="HorizontalPodAutoscaler", anchored=True, columns=_OF_AUTOSCALERS)
+AUTOSCALER = Kind(resource=names.AUTOSCALERS, stored="HorizontalPodAutoscaler", anchored=True, columns=_AUTOSCALER_COLUMNS)
 AUTOSCALER_V2 = replace(AUTOSCALER, resource=names.AUTOSCALERS_V2, categories=("all",))
 AUTOSCALER_V1 = replace(AUTOSCALER, resource=names.AUTOSCALERS_V1, categories=())
 DISRUPTION_BUDGET = Kind(
@@ -462,7 +467,7 @@ POD = Kind(
     categories=(),
 )
 BARE_POD = Kind(resource=names.PODS, stored="Workload", anchored=True, columns=POD.columns, categories=())
-"""Pods that people write, which nobody owns. It is not listed: who reads pods reads Instances."""
+"""The kind of the Pods that people write, which have no owner. It is not in KINDS, because reads of pods go to Instances."""
 
 EVENT = Kind(
     resource=names.EVENTS,
@@ -485,8 +490,8 @@ _NEEDLESS = tuple(
     for resource in names.NEEDLESS
 )
 _REFUSED = tuple(
-    Kind(resource=one, stored=one.kind, view=True, refusal=refusal_of(one.kind), columns=(_AGE,), categories=())
-    for one in (
+    Kind(resource=resource, stored=resource.kind, view=True, refusal=refusal_of(resource.kind), columns=(_AGE,), categories=())
+    for resource in (
         Resource(
             kind="PersistentVolume", plural="persistentvolumes", group="", version="v1", namespaced=False, short_names=("pv",)
         ),
@@ -501,7 +506,9 @@ _REFUSED = tuple(
         ),
     )
 )
-_ROLES = tuple(Kind(resource=one, stored=one.kind, grants=True, columns=(_AGE,), categories=()) for one in names.ROLES)
+_ROLES = tuple(
+    Kind(resource=resource, stored=resource.kind, grants=True, columns=(_AGE,), categories=()) for resource in names.ROLES
+)
 KINDS = (
     *(CORE_NAMESPACE, POD, CORE_NODE, EVENT, CORE_CONFIGMAP, CORE_SECRET, CORE_SERVICE, CORE_CLAIM),
     ENDPOINTS,
@@ -514,7 +521,8 @@ KINDS = (
     *_NEEDLESS,
     *_REFUSED,
 )
-"""Kubernetes' own before ours: of two kinds with one name kubectl takes the first, and knows more about that one."""
+"""Kubernetes' own kinds come before Veil's: of two kinds with one name, kubectl takes the first, and knows more about that one.
+"""
 
 
 def find_kind(group: str, version: str, plural: str) -> Kind | None:

@@ -40,7 +40,7 @@ class ObjectWriter(Protocol):
     async def apply(self, wanted: Admitted, live: Obj | None) -> Obj:
         """Creates the object (``live`` None) or brings ``live`` to it.
 
-        Gives back the object as it is anchored: spec, labels, uid and generation; what is local to the node is not in it.
+        The result is the object as the chain has it: spec, labels, uid and generation, without what is local to the node.
         Returns once this node has seen it on the chain. Raises Conflict, Forbidden, LimitExceeded, Unavailable.
         """
         ...
@@ -61,20 +61,20 @@ class ObjectWriter(Protocol):
         ...
 
     async def delete(self, obj: Obj) -> bool:
-        """Returns once this node has seen the deletion on the chain: whether it is gone, or waits for its finalizer.
+        """Deletes the object. Returns True if it is gone, and False if it waits for its finalizer.
 
-        Raises NotFound, Conflict, Forbidden, Unavailable.
+        It returns once this node has seen the deletion on the chain. Raises NotFound, Conflict, Forbidden, Unavailable.
         """
         ...
 
     async def release(self, obj: Obj) -> None:
-        """Takes the finalizer from an object that is being deleted, so that it is gone. Raises Forbidden, Unavailable."""
+        """Removes the finalizer from an object that is being deleted, so that it is gone. Raises Forbidden, Unavailable."""
         ...
 
     async def undelete(self, namespace: str, name: str) -> Obj:
-        """Gives a PersistentVolumeClaim the data of the last deleted one of its name, and returns it. It makes a missing one.
+        """Gives a PersistentVolumeClaim the data of the last deleted one of its name, and returns it.
 
-        Raises NotFound, Conflict, Forbidden, Unavailable.
+        It creates the claim if that is missing. Raises NotFound, Conflict, Forbidden, Unavailable.
         """
         ...
 
@@ -87,7 +87,7 @@ class ObjectWriter(Protocol):
 
 
 class Drainer(Protocol):
-    """Rids this node of what it runs. Implemented by :class:`veil.node.draining.Draining`."""
+    """Moves away or ends what this node runs. Implemented by :class:`veil.node.draining.Draining`."""
 
     @property
     def name(self) -> str:
@@ -104,7 +104,7 @@ class Drainer(Protocol):
         ...
 
     def drain(self, node: Obj, *, force: bool = False) -> Obj:
-        """Goes on with the drain for a while, and returns what is ``left``. ``force`` gives all guests notice.
+        """Continues the drain for a while, and returns what is ``left``. ``force`` gives all guests notice.
 
         Clients ask again and again. Raises Conflict, Forbidden.
         """
@@ -162,10 +162,10 @@ class ExecSource(Protocol):
         ...
 
     async def restart(self, instance: Obj, *, grace_s: int | None = None, user: str = "") -> ExecSession:
-        """Ends the Instance and begins it anew where it is. What is given back ends when the old one has.
+        """Restarts the Instance on its node. The returned session ends when the old containers have ended.
 
-        ``grace_s``: the most that its containers are given; None for what their template says. Raises NotFound while it is
-        placed nowhere, Forbidden, Unavailable.
+        ``grace_s`` is the longest time that its containers get to stop; with None, their template decides. Raises NotFound while
+        it is placed nowhere, Forbidden, Unavailable.
         """
         ...
 
@@ -178,7 +178,7 @@ class ExecSource(Protocol):
 
 
 class Auditor(Protocol):
-    """Checks placements afterwards. ``name``: of a Placement, also one that is too old to be listed.
+    """Checks placements afterwards. ``name`` is that of a Placement, which may be too old to be listed.
 
     If the name has no index, ``leaf`` (in hex) chooses among the placements of that append.
     """
@@ -199,7 +199,10 @@ class Previewer(Protocol):
     """
 
     async def preview(self, namespace: str, name: str) -> Obj:
-        """Returns the commit, and each object before and after it. Raises NotFound, Forbidden, and what keeps a sync back."""
+        """Returns the commit, and each object before and after it.
+
+        Raises NotFound, Forbidden, and the errors that stop a sync.
+        """
         ...
 
 
@@ -212,7 +215,7 @@ class Caller:
     sees_guests: bool = False
     """True for the people and tools of the node's own organisation."""
     visible: Callable[[Obj], bool] = lambda obj: True
-    """Which objects exist for this caller. Asked anew for every object and event."""
+    """True if the object exists for this caller. It is called for every object and event."""
     user: ApiUser | None = None
     """The user of one request; None for the node's own token and sockets."""
     may: Callable[[ApiAction], bool] = lambda action: True

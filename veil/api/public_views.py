@@ -27,8 +27,8 @@ async def public_view(
 
 
 def _item(obj: Obj, view: Obj | None) -> Obj:
-    named = {"kind": obj["kind"], "namespace": obj["metadata"].get("namespace", ""), "name": obj["metadata"]["name"]}
-    return named | (view or {"chain": {}, "members": {}, "sealed": []})
+    identity = {"kind": obj["kind"], "namespace": obj["metadata"].get("namespace", ""), "name": obj["metadata"]["name"]}
+    return identity | (view or {"chain": {}, "members": {}, "sealed": []})
 
 
 def _derived(obj: Obj, store: ObjectStore) -> Iterator[tuple[str, Obj]]:

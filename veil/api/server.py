@@ -1,7 +1,7 @@
 """The node's API has listeners: TLS for people and tools, unix sockets for this machine and for the controllers.
 
-All listeners show one store. The controllers' listener is narrower (only what this node is in charge of) and wider (Instances
-can be made and removed there, also those of other organisations, and status written).
+All listeners show one store. The controllers' listener shows less: only what this node is in charge of. It also allows more:
+controllers may create and remove Instances, also those of other organisations, and write status.
 """
 
 import asyncio
@@ -56,19 +56,19 @@ class ApiServer:
         self._runners: list[web.AppRunner] = []
         self._ports: list[WebPort] = []
         self._sockets: dict[Path, web.AppRunner | None] = {}
-        """None while a listener is being opened there."""
+        """Has the runner of each socket, or None while a listener is being opened there."""
         self._measuring: asyncio.Task[None] | None = None
 
     async def listen_tls(self, host: str, port: int, context: ssl.SSLContext, token: Secret) -> int:
         """Listens for people and tools with a bearer token. Returns the port (``port`` 0: one that was free)."""
         caller = Caller(name="users", sees_guests=True)
         bearer = authentication.bearer(token, self._sources.authenticators)
-        app, at = application(self._backend(caller), *self._noted(caller), bearer), WebPort(context)
-        at.watch(app)
+        app, web_port = application(self._backend(caller), *self._logging_middlewares(caller), bearer), WebPort(context)
+        web_port.watch(app)
         runner = await self._run(app)
-        self._ports.append(at)
+        self._ports.append(web_port)
         try:
-            return await at.open(runner, host, port)
+            return await web_port.open(runner, host, port)
         except OSError as error:
             raise ConfigInvalid(f"the API cannot listen on {host}:{port}: {error}", hint="set VEIL_API_LISTEN") from error
 
@@ -76,7 +76,7 @@ class ApiServer:
         """Listens for this machine, and lets in every process that may open the socket (mode 0600)."""
         caller = Caller(name="local", sees_guests=True)
         narrowing = authentication.narrowing(self._sources.authenticators)
-        await self._listen(path, self._backend(caller), *self._noted(caller, by_socket=True), narrowing)
+        await self._listen(path, self._backend(caller), *self._logging_middlewares(caller, by_socket=True), narrowing)
 
     async def listen_controllers(self, path: Path, visible: Callable[[Obj], bool]) -> None:
         """Listens for this node's controllers. After a change of what ``visible`` says call :meth:`reset_watches`."""
@@ -87,7 +87,7 @@ class ApiServer:
     async def listen_guest(self, path: Path, account: Address, visible: Callable[[Obj], bool]) -> None:
         """Listens for an account that may look at what is ``visible`` to it, and do nothing else."""
         caller = Guest(name="guest", visible=visible, account=account)
-        await self._listen(path, self._backend(caller), *self._noted(caller, by_socket=True), looking_only)
+        await self._listen(path, self._backend(caller), *self._logging_middlewares(caller, by_socket=True), looking_only)
 
     async def close_guest(self, path: Path) -> None:
         """Closes a guest's socket and removes it."""
@@ -117,7 +117,7 @@ class ApiServer:
             path.unlink(missing_ok=True)
         self._sockets.clear()
 
-    def _noted(self, caller: Caller, *, by_socket: bool = False) -> Sequence[Middleware]:
+    def _logging_middlewares(self, caller: Caller, *, by_socket: bool = False) -> Sequence[Middleware]:
         return () if self._access_log is None else (noting(self._access_log, caller, by_socket=by_socket),)
 
     def _backend(self, caller: Caller) -> Backend:
@@ -134,7 +134,7 @@ class ApiServer:
         )
 
     async def _listen(self, path: Path, backend: Backend, *middlewares: Middleware) -> None:
-        """Raises ConfigInvalid for the socket of another listener: each shows what its own callers may see."""
+        """Listens at ``path``. Raises ConfigInvalid if another listener has it: each shows only what its own callers may see."""
         if path in self._sockets:
             raise ConfigInvalid(
                 f"{path}: another listener of this node uses this socket", hint="give each listener a socket of its own"
@@ -163,15 +163,15 @@ def bind_private(path: Path) -> socket.socket:
         raise ConfigInvalid(
             f"{path}: longer than SOCKET_PATH_MAX_BYTES={SOCKET_PATH_MAX_BYTES}", hint="use a directory with a shorter path"
         )
-    bound = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+    listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:
         if path.exists() and stat.S_ISSOCK(path.lstat().st_mode):
             path.unlink()
-        bound.bind(str(path))
+        listener.bind(str(path))
         path.chmod(0o600)
     except OSError as error:
-        bound.close()
+        listener.close()
         raise ConfigInvalid(
             f"{path}: cannot listen on this socket: {error}", hint="is another node using this directory?"
         ) from error
-    return bound
+    return listener

@@ -1,7 +1,7 @@
 """Errors become Kubernetes Status documents, which kubectl prints in its own words.
 
-An error of the house keeps its class name as ``reason`` unless Kubernetes has a word of its own for it; its hint follows the
-message in brackets for kubectl, and stands alone in a cause for Veil's client (:mod:`veil.client.answers`).
+An error of Veil keeps its class name as ``reason`` unless Kubernetes has its own word for it. Its hint appears twice: in brackets
+after the message for kubectl, and alone in a cause for Veil's client (:mod:`veil.client.answers`).
 """
 
 from collections.abc import Sequence
@@ -68,7 +68,7 @@ def status_of(error: VeilError, details: Obj | None = None) -> Obj:
     message = error.message
     if isinstance(error, ManifestInvalid):
         causes += [{"reason": "FieldValueInvalid", "field": item.path, "message": item.message} for item in error.errors]
-        message = _invalid(error, details or {})
+        message = _invalid_message(error, details or {})
     if isinstance(error, errors.NotFound) and error.missing:
         causes.append({"reason": MISSING, "field": error.missing[0], "message": error.missing[1]})
     if error.hint:
@@ -83,11 +83,11 @@ def status_of(error: VeilError, details: Obj | None = None) -> Obj:
         "reason": reason,
         "code": code,
     }
-    body["details"] = (details or {}) | ({"causes": causes} if causes else {})  # kubectl debug looks into it unasked
+    body["details"] = (details or {}) | ({"causes": causes} if causes else {})  # kubectl debug assumes that it is there
     return body
 
 
-def _invalid(error: ManifestInvalid, details: dict[str, Any]) -> str:
-    listed = ", ".join(": ".join(part for part in (item.path, item.message) if part) for item in error.errors)
-    what = ".".join(part for part in (str(details.get("kind", "object")), str(details.get("group", ""))) if part)
-    return f'{what} "{details.get("name", "")}" is invalid: {f"[{listed}]" if len(error.errors) > 1 else listed}'
+def _invalid_message(error: ManifestInvalid, details: dict[str, Any]) -> str:
+    problems = ", ".join(": ".join(part for part in (item.path, item.message) if part) for item in error.errors)
+    qualified_kind = ".".join(part for part in (str(details.get("kind", "object")), str(details.get("group", ""))) if part)
+    return f'{qualified_kind} "{details.get("name", "")}" is invalid: {f"[{problems}]" if len(error.errors) > 1 else problems}'

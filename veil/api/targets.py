@@ -17,16 +17,16 @@ Validation = Literal["Strict", "Warn", "Ignore"]
 MANAGER_MAX_CHARS = 128
 
 AUDITS = ("audit", "transcript")
-"""Subresources of what can be audited: the report, and what this node keeps."""
+"""The subresources of a kind that can be audited: the report, and the transcript that this node keeps."""
 
 SPOKEN = ("exec", "attach", "portforward", "restart", "uplink")
-"""Subresources of what runs: a caller that may do one of these may do them all."""
+"""The subresources that reach into a running Instance. A caller that may use one of these may use them all."""
 
 EVICTION = "eviction"
-"""Of pods. `kubectl drain` asks for it where it is listed. Elsewhere it deletes pods, which begin anew on the same node."""
+"""A subresource of pods. `kubectl drain` uses it if discovery lists it, and else deletes pods, which restart on their node."""
 
 _VALIDATIONS: dict[str, Validation] = {"Strict": "Strict", "Warn": "Warn", "Ignore": "Ignore"}
-_NOWHERE = Rejected(404, "NotFound", "the server could not find the requested resource")
+_NO_SUCH_RESOURCE = Rejected(404, "NotFound", "the server could not find the requested resource")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -41,13 +41,13 @@ class RequestTarget:
     @property
     def details(self) -> Obj:
         """Returns what a Status says it is about."""
-        named = {"name": self.name} if self.name else {}
-        return named | {"group": self.kind.resource.group, "kind": self.kind.resource.plural}
+        name_field = {"name": self.name} if self.name else {}
+        return name_field | {"group": self.kind.resource.group, "kind": self.kind.resource.plural}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Options:
-    """Says how to write. An empty ``manager`` is taken from the user agent by the caller."""
+    """Says how to write. If the query names no ``manager``, :func:`parse_options` takes it from the user agent."""
 
     dry_run: bool = False
     manager: str = ""
@@ -62,7 +62,7 @@ class Options:
     compares: bool = False
     """True if the write names the state that it expects."""
     written_as: str = ""
-    """The kind of Kubernetes that a Workload stands for. A stored one of another kind is not the one that is meant."""
+    """The kind of Kubernetes that a Workload stands for. The request does not apply to a stored Workload of another kind."""
     shows_public: bool = False
     """True if a dry run answers with what other organisations could read (:mod:`veil.api.public_views`)."""
     assumed_names: str = ""
@@ -77,25 +77,25 @@ def parse_target(raw_path: str) -> RequestTarget:
     elif parts[:1] == ["apis"] and len(parts) > 3:
         group, version, rest = parts[1], parts[2], parts[3:]
     else:
-        raise _NOWHERE
+        raise _NO_SUCH_RESOURCE
     namespace = ""
     if rest[0] == "namespaces" and len(rest) > 2 and find_kind(group, version, rest[2]):
         namespace, rest = rest[1], rest[2:]
     kind = find_kind(group, version, rest[0])
     if kind is None or len(rest) > 3 or (namespace and not kind.resource.namespaced):
-        raise _NOWHERE
+        raise _NO_SUCH_RESOURCE
     name, subresource = (*rest[1:], "", "")[:2]
     if subresource not in ("", "status", *_subresources(kind)):
-        raise _NOWHERE
+        raise _NO_SUCH_RESOURCE
     return RequestTarget(kind=kind, namespace=namespace, name=name, subresource=subresource)
 
 
 def _subresources(kind: Kind) -> tuple[str, ...]:
-    """What its objects have beside their status."""
+    """Returns the subresources of a kind, other than ``status``."""
     logs, audits = (("log", *SPOKEN) if kind.logs else ()), (AUDITS if kind.audits else ())
-    rids = ("drain",) * kind.drains + ("evict",) * kind.evicts
-    rids += (EVICTION, ephemeral.SUBRESOURCE) * kind.restarts
-    return logs + rids + ("preview",) * kind.previews + ("scale",) * kind.scales + audits
+    actions = ("drain",) * kind.drains + ("evict",) * kind.evicts
+    actions += (EVICTION, ephemeral.SUBRESOURCE) * kind.restarts
+    return logs + actions + ("preview",) * kind.previews + ("scale",) * kind.scales + audits
 
 
 def parse_options(query: Mapping[str, str], user_agent: str = "") -> Options:

@@ -1,4 +1,4 @@
-"""The API shows what is to change of the registry, and from when on: until then a member that disagrees can leave."""
+"""The API shows the registry's scheduled changes and when they take effect. Until then, a member that disagrees can leave."""
 
 from typing import Protocol
 

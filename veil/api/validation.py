@@ -1,8 +1,8 @@
 """A write to a chain-held object must pass these checks before anything of it leaves this node.
 
-The kinds' schemas decide (:mod:`veil.manifest.validation.validate`). Unknown fields are errors, unless the client asked to be
-warned (then they are dropped, and it is told) or to have them ignored. A field of Kubernetes is never unknown: it has the
-fate that :mod:`veil.manifest.fates.fields` gives it.
+The kinds' schemas decide (:mod:`veil.manifest.validation.validate`). Unknown fields are errors, unless the client asked to have
+them ignored, or dropped with a warning. A field of Kubernetes is never unknown: :mod:`veil.manifest.fates.fields` says how each
+is treated.
 """
 
 from collections.abc import Callable
@@ -36,7 +36,7 @@ from veil.objects.canonical import Admitted
 from veil.types import Obj
 
 _STAND_INS: dict[str, Obj] = {"Ingress": {"defaultBackend": {"service": {"name": "any", "port": {"number": 80}}}}}
-"""Valid specs in place of those that this node cannot read, for kinds whose annotations have rules of their own."""
+"""These valid specs replace those that this node cannot read, for kinds whose annotations have rules of their own."""
 
 _RESERVED_ONLY = (
     "requests and limits reserve what is reserved already, so the replicas keep running: a node before 0.8.0 stored only that "
@@ -47,22 +47,21 @@ _RESERVED_ONLY = (
 def admissible(
     new: Obj, live: Obj | None, validation: Validation, *, form: KubernetesForm | None = None
 ) -> tuple[Admitted, tuple[str, ...]]:
-    """Returns what is to be anchored of ``new``, and warnings for the client, who wrote it in ``form``. What ``live`` asked for
-    in vain already is no news.
+    """Returns what the chain is to hold of ``new``, and warnings for the client, who wrote it in ``form``.
 
-    Raises ManifestInvalid, Forbidden.
+    A field without effect that ``live`` has already gets no further warning. Raises ManifestInvalid, Forbidden.
     """
     written_at = form.written_at if form else as_is
     _require_readable(new, live)
-    new = _counted(new, live)
+    new = _with_counted_replicas(new, live)
     warnings: tuple[str, ...] = ()
     clean = _manifest_of(new)
     if validation != "Strict":
         clean, warnings = _without_unknown(_located(clean, form), validation)
     checked, record = validate(_located(clean, form), kinds=(new["kind"],)), record_of(new)
-    said = [*remarks(checked), *remarks_on_groups(checked)]
-    warnings += tuple(f"{path_text(written_at(path))} {remark}" for path, remark in said)
-    warnings += _unhonoured({**new, **checked, "metadata": new["metadata"] | checked["metadata"]}, live, written_at)
+    path_remarks = [*remarks(checked), *remarks_on_groups(checked)]
+    warnings += tuple(f"{path_text(written_at(path))} {remark}" for path, remark in path_remarks)
+    warnings += _check_unhonoured({**new, **checked, "metadata": new["metadata"] | checked["metadata"]}, live, written_at)
     checked = _placed_as_before(checked, live) if form else checked
     return Admitted.of({**checked, "status": record} if record else checked), warnings
 
@@ -77,7 +76,7 @@ def check_metadata(new: Obj, live: Obj, *, form: KubernetesForm | None) -> tuple
     (errors, warnings), (known_errors, known_warnings) = _judged(new, form), _judged(live, form)
     if errors := [error for error in errors if error not in known_errors]:
         raise ManifestInvalid(errors)
-    return tuple(text for text in warnings if text not in known_warnings) + _unhonoured(
+    return tuple(text for text in warnings if text not in known_warnings) + _check_unhonoured(
         new, live, form.written_at if form else as_is
     )
 
@@ -90,7 +89,7 @@ def with_annotated_fields(new: Obj, live: Obj | None) -> Obj:
     """Returns an Ingress in our form with the fields that its changed annotations stand for; other objects as they are.
 
     `kubectl annotate ingress` and `veil annotate` patch our form, in which an issuer is a field. A field that the same write
-    changes goes before the annotation.
+    changes takes precedence over the annotation.
     """
     if new["kind"] != ingresses.KIND or not isinstance(new.get("spec"), dict):
         return new
@@ -111,43 +110,45 @@ def check_crowding(new: Obj, live: Obj | None, written_at: Callable[[Path], Path
 
     Raises ManifestInvalid for a contradiction that ``live`` does not have already.
     """
-    found, stored = crowdings(new), {crowding.cause for crowding in crowdings(live or {})}
-    added = [crowding for crowding in found if crowding.cause not in stored]
+    present, stored = crowdings(new), {crowding.cause for crowding in crowdings(live or {})}
+    added = [crowding for crowding in present if crowding.cause not in stored]
     if added and not (live is None and is_run(new)):
         raise ManifestInvalid([FieldError(path_text(written_at(path)), message) for path, message, _ in added])
-    said = [*((path, f"keeps replicas from starting: {message}") for path, message, _ in found), *unspread(new)]
-    return tuple(f"{path_text(written_at(path))} {remark}" for path, remark in said)
+    path_remarks = [*((path, f"keeps replicas from starting: {message}") for path, message, _ in present), *unspread(new)]
+    return tuple(f"{path_text(written_at(path))} {remark}" for path, remark in path_remarks)
 
 
-def _unhonoured(new: Obj, live: Obj | None, written_at: Callable[[Path], Path]) -> tuple[str, ...]:
-    """Returns a warning for each harmless thing that ``new`` asks for in vain and ``live`` did not, and for each lost limit.
+def _check_unhonoured(new: Obj, live: Obj | None, written_at: Callable[[Path], Path]) -> tuple[str, ...]:
+    """Returns a warning for each limit of ``new`` that Veil does not enforce, and for each newly added field that it ignores.
 
-    Raises ManifestInvalid for a lost limit that ``live`` does not have.
+    Raises ManifestInvalid for such a limit that ``live`` does not have.
     """
     lost = lost_limits(new)
     misplaced = misplaced_limits(new)
     if (lost or misplaced) and not (live is None and is_run(new)):
         stored = [*lost_limits(live), *misplaced_limits(live)] if live else []
-        added = [(one.path, one.message) for one in lost if one not in stored]
-        added += [(written_at(one.path), one.message) for one in misplaced if one not in stored]
+        added = [(limit.path, limit.message) for limit in lost if limit not in stored]
+        added += [(written_at(limit.path), limit.message) for limit in misplaced if limit not in stored]
         if added:
             raise ManifestInvalid([FieldError(path_text(path), message) for path, message in added])
     harmless = ignored_fields(new)
     known = ignored_fields(live) if live and harmless else []
-    said = [*((one.path, one.message) for one in lost), *(one for one in harmless if one not in known)]
-    return tuple(f"{path_text(path)} {remark}" for path, remark in said)
+    path_remarks = [*((limit.path, limit.message) for limit in lost), *(ignored for ignored in harmless if ignored not in known)]
+    return tuple(f"{path_text(path)} {remark}" for path, remark in path_remarks)
 
 
 def granted(new: Obj, admitted: Admitted, live: Obj | None, writer: ObjectWriter) -> tuple[Obj, Admitted, tuple[str, ...]]:
-    """Returns ``new``, whose spec is the admitted one, without the wishes that the cluster cannot write, and a warning for
-    each."""
+    """Returns ``new`` without the optional fields (wishes) that the cluster cannot store, and a warning for each.
+
+    The spec of ``new`` is the admitted one.
+    """
     rest, paths = without_wishes(new)
     try:
         if paths:
             writer.check(admitted, live)
     except ManifestInvalid as refused:
-        admitted, why = Admitted.of(rest), f"{refused.errors[0].message}: {refused.hint}"
-        return {**rest, "spec": admitted.spec}, admitted, tuple(f"{path_text(path)} is ignored: {why}" for path in paths)
+        admitted, reason = Admitted.of(rest), f"{refused.errors[0].message}: {refused.hint}"
+        return {**rest, "spec": admitted.spec}, admitted, tuple(f"{path_text(path)} is ignored: {reason}" for path in paths)
     return new, admitted, ()
 
 
@@ -163,7 +164,10 @@ def as_stored(new: Obj, admitted: Admitted, live: Obj | None) -> tuple[Obj, Admi
 
 
 def _placed_as_before(new: Obj, live: Obj | None) -> Obj:
-    """A Workload has more ways to say one placement than a pod. One that was only shown and written back replaces no replica."""
+    """Keeps the stored placement if the client only wrote back what it was shown, so that no replica is replaced.
+
+    A Workload has more ways to express one placement than a pod has.
+    """
     if new["kind"] != "Workload" or live is None:
         return new
     before = live["spec"].get("placement", {})
@@ -185,8 +189,8 @@ def _require_readable(new: Obj, live: Obj | None) -> None:
         )
 
 
-def _counted(new: Obj, live: Obj | None) -> Obj:
-    """Where a home node counts the replicas, nobody else's number stands."""
+def _with_counted_replicas(new: Obj, live: Obj | None) -> Obj:
+    """Keeps the stored number of replicas where a home node sets it: for a task pool, and with ``everyNode``."""
     spec, before = new.get("spec"), (live or {}).get("spec") or {}
     if live is None or not isinstance(spec, dict) or new["kind"] != "Workload":
         return new
@@ -238,7 +242,7 @@ def _without_unknown(located: Located, validation: Validation) -> tuple[Obj, tup
 
 
 def _prune(value: Any, allowed: Schema, path: Path, drops: Callable[[Path, bool], bool]) -> Any:
-    """``value`` without the fields that ``drops`` agrees to, which is told whether ``allowed`` knows them."""
+    """Returns ``value`` without the fields for which ``drops`` is true. That gets a path, and whether ``allowed`` has it."""
     if isinstance(value, list) and isinstance(allowed.get("items"), dict):
         return [_prune(item, allowed["items"], (*path, index), drops) for index, item in enumerate(value)]
     if not isinstance(value, dict) or "properties" not in allowed:

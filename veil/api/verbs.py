@@ -2,7 +2,7 @@
 
 Spec, labels, annotations, finalizers and owner references of chain-held kinds, and a cordon, go through the
 :class:`~veil.api.ports.ObjectWriter`. Field managers and status are this node's own and go straight into the store; what was
-applied from a GitSource is the one part of a status that is anchored.
+applied from a GitSource is the one part of a status that the chain holds.
 """
 
 import re
@@ -75,7 +75,7 @@ STRATEGIC = "application/strategic-merge-patch+json"
 GENERATED_NAME_TRIES = 8
 
 _BY_NAME = re.compile(r"(?:^|,)metadata\.name==?([^,=]+)")
-"""A field selector that wants one object, and its name."""
+"""Matches a field selector that asks for one object, and captures the name."""
 
 _VERSION = re.compile(r"[0-9]{1,18}")
 
@@ -109,8 +109,8 @@ class Verbs:
         """Returns one object as ``caller`` sees it. Raises NotFound."""
         if (guest := self.guest_of(caller, target)) is not None:
             return self._shown(caller, target.kind, guest)
-        if target.kind == POD and (meant := self.bare_pod(target)) and not self.instance_of(target):
-            return self._shown(caller, BARE_POD, self._live(caller, meant))
+        if target.kind == POD and (bare_target := self.bare_pod(target)) and not self.instance_of(target):
+            return self._shown(caller, BARE_POD, self._live(caller, bare_target))
         return self._shown(caller, target.kind, self._live(caller, target))
 
     def objects_for(self, caller: Caller) -> WithGuests:
@@ -122,47 +122,53 @@ class Verbs:
             return None
         objects, namespace, name = self.objects_for(caller), target.namespace, target.name
         if target.kind == POD and not objects.guest(namespace, name):
-            meant = self.instance_of(target) or pod_names.called(self._store, namespace, name, GUEST)
-            name = meant["metadata"]["name"] if meant else name
+            pod_instance = self.instance_of(target) or pod_names.called(self._store, namespace, name, GUEST)
+            name = pod_instance["metadata"]["name"] if pod_instance else name
         instance = objects.guest(namespace, name) and objects.find("Instance", namespace, name)
         return instance if instance and caller.visible(instance) and is_shown(target.kind, instance) else None
 
     def instance_of(self, target: RequestTarget) -> Obj | None:
         """Returns the Instance that a pod shows, by any of its names."""
-        found = self._store.find("Instance", target.namespace, target.name)
-        return found or pod_names.called(self._store, target.namespace, target.name)
+        instance = self._store.find("Instance", target.namespace, target.name)
+        return instance or pod_names.called(self._store, target.namespace, target.name)
 
     def bare_pod(self, target: RequestTarget) -> RequestTarget | None:
         """Returns the pod ``target`` as the object that people wrote, if no workload owns it."""
-        found = self._store.find(BARE_POD.stored, target.namespace, target.name)
-        return replace(target, kind=BARE_POD) if found is not None and is_shown(BARE_POD, found) else None
+        workload = self._store.find(BARE_POD.stored, target.namespace, target.name)
+        return replace(target, kind=BARE_POD) if workload is not None and is_shown(BARE_POD, workload) else None
 
     def _shown(self, caller: Caller, kind: Kind, obj: Obj) -> Obj:
-        """One object as its author knows it."""
-        shown = served(caller, kind, obj, self._store)
+        """Returns one object as it is served, with its lists as its author wrote them."""
+        served_obj = served(caller, kind, obj, self._store)
         is_ours = kind.anchored and kind.resource.group == GROUP and kind.stored != "GitSource"
-        return as_written(shown) if (is_ours or kind.stored == "NetworkPolicy") and not caller.controllers else shown
+        return as_written(served_obj) if (is_ours or kind.stored == "NetworkPolicy") and not caller.controllers else served_obj
 
     def select(self, caller: Caller, target: RequestTarget, query: Mapping[str, str]) -> list[Obj]:
         """Returns the objects of a collection that the query's selectors match. Raises InvalidInput."""
         match, kind = self.matcher(caller, target, query), target.kind
-        listed = self.objects_for(caller).list(kind.stored, target.namespace or None)
-        found = [self.listed(caller, kind, obj, query) for obj in listed if match(obj)]
+        stored_objects = self.objects_for(caller).list(kind.stored, target.namespace or None)
+        items = [self.listed(caller, kind, obj, query) for obj in stored_objects if match(obj)]
         if kind == POD:
-            running = (obj for obj in listed if not pod_names.is_left(self._store, obj))
-            shown = {(obj["metadata"]["namespace"], obj["spec"]["workload"]) for obj in running}
-            found += self._pods_without_instance(caller, target.namespace, shown, query)
-            found.sort(key=lambda one: (one["metadata"]["namespace"], one["metadata"]["name"]))  # pages go by the served name
-        return found
+            running = (obj for obj in stored_objects if not pod_names.is_left(self._store, obj))
+            with_instance = {(obj["metadata"]["namespace"], obj["spec"]["workload"]) for obj in running}
+            items += self._pods_without_instance(caller, target.namespace, with_instance, query)
+            items.sort(key=lambda pod: (pod["metadata"]["namespace"], pod["metadata"]["name"]))  # pages go by the served name
+        return items
 
     def _pods_without_instance(
-        self, caller: Caller, namespace: str, shown: set[tuple[str, str]], query: Mapping[str, str]
+        self, caller: Caller, namespace: str, with_instance: set[tuple[str, str]], query: Mapping[str, str]
     ) -> list[Obj]:
-        """Programs list a Pod as soon as they have created it."""
+        """Returns the single Pods that have no Instance, because programs list a Pod as soon as they have created it."""
         match = _selector_in(query)
-        written = (one for one in self._store.list("Workload", namespace or None) if is_shown(BARE_POD, one))
-        rest = (one for one in written if (one["metadata"]["namespace"], one["metadata"]["name"]) not in shown)
-        return list(filter(match, (served(caller, BARE_POD, one, self._store) for one in rest if caller.visible(one))))
+        single_pods = (workload for workload in self._store.list("Workload", namespace or None) if is_shown(BARE_POD, workload))
+        rest = (
+            workload
+            for workload in single_pods
+            if (workload["metadata"]["namespace"], workload["metadata"]["name"]) not in with_instance
+        )
+        return list(
+            filter(match, (served(caller, BARE_POD, workload, self._store) for workload in rest if caller.visible(workload)))
+        )
 
     def single_pod_matcher(self, caller: Caller, target: RequestTarget, query: Mapping[str, str]) -> Match:
         """Returns a test of whether the Workload of a single Pod without an Instance belongs to a watch of pods."""
@@ -174,58 +180,59 @@ class Verbs:
 
         A pod has the name by which it was selected: clients look for that.
         """
-        shown = served(caller, kind, obj, self._store)
-        asked = _BY_NAME.search(query.get("fieldSelector", "")) if kind.resource == PODS else None
-        return _renamed(shown, asked[1]) if asked else shown
+        served_obj = served(caller, kind, obj, self._store)
+        by_name = _BY_NAME.search(query.get("fieldSelector", "")) if kind.resource == PODS else None
+        return _renamed(served_obj, by_name[1]) if by_name else served_obj
 
     def matcher(self, caller: Caller, target: RequestTarget, query: Mapping[str, str]) -> Match:
         """Returns a test of whether a stored object belongs to a list or watch.
 
-        Fields are those that its reader sees, and labels of a view, too.
+        Fields are matched against the object as it is served. For a view, labels are too.
         """
         labels, fields = query.get("labelSelector", ""), as_served(target.kind, query.get("fieldSelector", ""))
         check_fields(target.kind, fields)
-        of_stored = selector(namespace=target.namespace, name=target.name, labels="" if target.kind.view else labels)
+        match_stored = selector(namespace=target.namespace, name=target.name, labels="" if target.kind.view else labels)
 
         def matches(obj: Obj) -> bool:
-            is_meant = of_stored(obj) and caller.visible(obj) and is_shown(target.kind, obj)
+            is_meant = match_stored(obj) and caller.visible(obj) and is_shown(target.kind, obj)
             return is_meant and not (target.kind is POD and pod_names.is_left(self._store, obj))
 
         if not fields and not (labels and target.kind.view):
             return matches
-        of_served = selector(labels=labels, fields=fields)
+        match_served = selector(labels=labels, fields=fields)
         if target.kind.resource == EVENTS:
-            return lambda obj: matches(obj) and any(map(of_served, (obj, *also_about(obj, self._store))))
+            return lambda obj: matches(obj) and any(map(match_served, (obj, *also_about(obj, self._store))))
         if target.kind.resource == PODS and _BY_NAME.search(fields):
-            return lambda obj: matches(obj) and self._is_called(caller, target.kind, obj, of_served)
+            return lambda obj: matches(obj) and self._matches_any_name(caller, target.kind, obj, match_served)
         may_match = task_filter(labels, self._store)
-        return lambda obj: matches(obj) and may_match(obj) and of_served(served(caller, target.kind, obj, self._store))
+        return lambda obj: matches(obj) and may_match(obj) and match_served(served(caller, target.kind, obj, self._store))
 
     def concerned(self, target: RequestTarget, query: Mapping[str, str]) -> Match:
-        """Returns a test of whether a stored object that a list or watch has not seen can ever have belonged to it, whatever has
-        changed since.
+        """Returns a test of whether a stored object can ever have belonged to a list or watch, whatever has changed since.
+
+        It is for objects that the list or watch has not seen.
         """
         fields = lasting(query.get("fieldSelector", ""))
         if target.kind.resource == PODS:
-            fields = _BY_NAME.sub(lambda found: found[0].removesuffix(found[1]) + workload_name(found[1]), fields)
+            fields = _BY_NAME.sub(lambda by_name: by_name[0].removesuffix(by_name[1]) + workload_name(by_name[1]), fields)
         match = selector(namespace=target.namespace, name=target.name, fields=fields)
         if target.kind.resource == PODS:
             return lambda obj: match(obj) or any(match(_renamed(obj, name)) for name in pod_names.possible(obj))
         return lambda obj: match(obj) and is_shown(target.kind, obj)
 
-    def _is_called(self, caller: Caller, kind: Kind, instance: Obj, match: Match) -> bool:
-        """Whether its pod is selected by any name by which it can be read."""
-        shown = served(caller, kind, instance, self._store)
-        names = (shown["metadata"]["name"], instance["metadata"]["name"], *pod_names.others(self._store, instance))
-        return any(match(_renamed(shown, name)) for name in names)
+    def _matches_any_name(self, caller: Caller, kind: Kind, instance: Obj, match: Match) -> bool:
+        """True if ``match`` selects the Instance's pod under any of the names by which it can be read."""
+        pod = served(caller, kind, instance, self._store)
+        names = (pod["metadata"]["name"], instance["metadata"]["name"], *pod_names.others(self._store, instance))
+        return any(match(_renamed(pod, name)) for name in names)
 
     def _live(self, caller: Caller, target: RequestTarget) -> Obj:
-        found = self._store.find(target.kind.stored, target.namespace, target.name)
-        if found is None and target.kind == POD:
-            found = pod_names.called(self._store, target.namespace, target.name)
-        if found is None or not caller.visible(found) or not is_shown(target.kind, found):
+        live = self._store.find(target.kind.stored, target.namespace, target.name)
+        if live is None and target.kind == POD:
+            live = pod_names.called(self._store, target.namespace, target.name)
+        if live is None or not caller.visible(live) or not is_shown(target.kind, live):
             raise NotFound.of_object(target.kind.resource.qualified, target.name)
-        return found
+        return live
 
     # writing
 
@@ -233,7 +240,7 @@ class Verbs:
         """Creates the object. Raises AlreadyExists besides what every write raises."""
         kind = target.kind
         rights.check_create(caller, kind)
-        obj = self._named(target, _object(kind, stored(kind, body)))
+        obj = self._with_name(target, _object(kind, stored(kind, body)))
         self._require_namespace(kind, obj, options)
         metadata = obj["metadata"]
         self._require_free(kind, metadata.get("namespace", ""), metadata["name"])
@@ -250,7 +257,7 @@ class Verbs:
         return await retry_if_overtaken(partial(self._update, caller, target, body, options))
 
     async def _update(self, caller: Caller, target: RequestTarget, body: Obj, options: Options) -> Written:
-        live, options = self._live(caller, target), replace(options, compares=_compares(body))
+        live, options = self._live(caller, target), replace(options, compares=_has_precondition(body))
         if target.kind == BARE_POD and (instance := self.instance_of(target)) is not None:
             body = _without_node(body, served(caller, POD, instance, self._store))
         return await self._replace(caller, target, live, _object(target.kind, stored(target.kind, body)), options)
@@ -260,7 +267,7 @@ class Verbs:
         return await retry_if_overtaken(partial(self._patch, caller, target, form, change, options))
 
     async def _patch(self, caller: Caller, target: RequestTarget, form: str, change: object, options: Options) -> Written:
-        kind, options = target.kind, replace(options, compares=_compares(change))
+        kind, options = target.kind, replace(options, compares=_has_precondition(change))
         if form == APPLY:
             return await self._apply(caller, target, change, options)
         live = self._live(caller, target)
@@ -280,7 +287,7 @@ class Verbs:
         applied["metadata"] = {**applied["metadata"], "name": target.name} | (
             {"namespace": target.namespace} if target.namespace else {}
         )
-        applied = self._named(target, applied) if kind.grants else applied
+        applied = self._with_name(target, applied) if kind.grants else applied
         live = self._store.find(kind.stored, target.namespace, target.name)
         if live is not None and not is_shown(kind, live):
             self._require_free(kind, target.namespace, target.name)
@@ -385,26 +392,35 @@ class Verbs:
             raise InvalidInput("metadata.name: a name cannot be changed")
         if kind.cordons and not caller.controllers:
             return await self._cordon(caller, kind, live, new, options)
-        kept = {
+        server_fields = {
             key: live["metadata"][key] for key in (*_SERVERS_METADATA, "deletionGracePeriodSeconds") if key in live["metadata"]
         }
-        local = {key: metadata[key] for key in metadata if key not in _SERVERS_METADATA}
-        new = {**new, "metadata": {**local, **kept}}
+        client_fields = {key: metadata[key] for key in metadata if key not in _SERVERS_METADATA}
+        new = {**new, "metadata": {**client_fields, **server_fields}}
         if status_only:
-            new = {**live, "metadata": {**live["metadata"], **_overlay(local)}, "status": new.get("status") or {}}
+            new = {
+                **live,
+                "metadata": {**live["metadata"], **_controller_notes(client_fields)},
+                "status": new.get("status") or {},
+            }
         else:
             new["status"] = live.get("status")
             if "status" not in live:
                 new.pop("status")
         if is_unshared(live) and not status_only:
-            named = {**local, "name": target.name, "namespace": target.namespace}
-            shared = await self._write(caller, kind, None, {**new, "apiVersion": API_VERSION, "metadata": named}, options)
+            named_metadata = {**client_fields, "name": target.name, "namespace": target.namespace}
+            shared = await self._write(
+                caller, kind, None, {**new, "apiVersion": API_VERSION, "metadata": named_metadata}, options
+            )
             return replace(shared, created=False)
         by_hand = not (applies or status_only or caller.controllers)
         return await self._write(caller, kind, live, new, options, by_hand=by_hand, status_only=status_only)
 
     def _is_current(self, target: RequestTarget, live: Obj, version: str) -> bool:
-        """A single Pod is also shown with the version of its Instance, and with that of the Instance's deletion."""
+        """True if ``version`` is the current one of ``live``.
+
+        A single Pod is also shown with the version of its Instance, and with that of the Instance's deletion. These count too.
+        """
         own: str = live["metadata"]["resourceVersion"]
         if version == own or target.kind != BARE_POD:
             return version == own
@@ -413,7 +429,7 @@ class Verbs:
         return is_waiting(live) and bool(_VERSION.fullmatch(version)) and int(own) < int(version) <= self._store.resource_version
 
     async def _cordon(self, caller: Caller, kind: Kind, live: Obj, new: Obj, options: Options) -> Written:
-        """Of a Node its users change one thing."""
+        """Writes ``spec.unschedulable``, the only field of a Node that users may change."""
         rights.check_cordon(served(caller, kind, live, self._store), new)
         wanted = bool((new.get("spec") or {}).get("unschedulable"))
         changed = {**live, "spec": {**live["spec"], "unschedulable": wanted}}
@@ -436,7 +452,7 @@ class Verbs:
     ) -> Written:
         new = with_annotated_fields(unmasked(new, live), live)
         new = {**new, "metadata": with_own_annotations(new["metadata"], live["metadata"] if live else {})}
-        new, of_sealing = self._decide_sealing(new, live)
+        new, sealing_warnings = self._decide_sealing(new, live)
         security = PodSecurity(self._store, caller, new["metadata"].get("namespace", ""), as_editor=is_marked(new))
         new = security.marked(new, live)
         if kind.stored == "GitSource":
@@ -450,7 +466,7 @@ class Verbs:
         warnings: tuple[str, ...] = (f"{kind.resource.plural} have no effect here: {kind.needless}",) if kind.needless else ()
         warnings += self._roles.check(caller, new) if kind.grants else ()
         check_whole(new)
-        if kind.anchored and (live is None or options.shows_public or _anchored(new) != _anchored(live)):
+        if kind.anchored and (live is None or options.shows_public or _chain_parts(new) != _chain_parts(live)):
             admitted, warnings = admissible(new, live, options.validation, form=written_as(kind))
             if kind.stored == "Workload" and (text := earlier_releases.warning(admitted.spec, self._store.list("Node"))):
                 warnings += (text,)
@@ -458,8 +474,8 @@ class Verbs:
             new, admitted, set_aside = granted(new, admitted, live, self._writer)
             new, admitted, not_stored = as_stored(new, admitted, live)
             warnings += check_crowding(new, live, _written_at(kind, options))
-            space = self._store.find("Namespace", "", new["metadata"].get("namespace", ""))
-            warnings += (*set_aside, *not_stored, *secret_reach.warnings(new, space, partial(self._store.list, "Node")))
+            namespace = self._store.find("Namespace", "", new["metadata"].get("namespace", ""))
+            warnings += (*set_aside, *not_stored, *secret_reach.warnings(new, namespace, partial(self._store.list, "Node")))
             if kind.scales and (live is None or live["spec"].get("replicas") != new["spec"]["replicas"]):
                 autoscaled.warn_of_count(asked, new, self._store)
             if kind.stored in ("ConfigMap", "Secret") and live is not None and live["spec"] != new["spec"]:
@@ -477,12 +493,12 @@ class Verbs:
                 warnings += _checked_change(kind, live, admitted, options, self._store)
         elif kind.anchored and live is not None:
             warnings += check_metadata(new, live, form=written_as(kind))
-        warnings += check_pod_rules(new, live, **rules) + of_sealing
+        warnings += check_pod_rules(new, live, **rules) + sealing_warnings
         warnings += security.check_write(new, live) if kind.anchored and not status_only else ()
         if by_hand and live is not None:
             new["metadata"] = {**new["metadata"], "managedFields": noted(live, new, manager=options.manager, now=self._now())}
         new = {**new, "metadata": {key: value for key, value in new["metadata"].items() if value not in ({}, [], None)}}
-        if live is not None and _anchored(new) == _anchored(live) and not options.shows_public:
+        if live is not None and _chain_parts(new) == _chain_parts(live) and not options.shows_public:
             admitted = None
         notes = changed_notes(new, live, self._store) if kind.anchored and not status_only else None
         if options.dry_run:
@@ -495,8 +511,8 @@ class Verbs:
             return Written(self._shown(caller, kind, _preview(new, live, self._now())), live is None, warnings)
         if not kind.anchored:
             return Written(self._shown(caller, kind, self._put(kind, new)), live is None, warnings)
-        new, more = await self._anchor(kind, live, new, admitted, notes, insists=options.compares)
-        return Written(self._shown(caller, kind, new), live is None, warnings + more)
+        new, anchor_warnings = await self._anchor(kind, live, new, admitted, notes, insists=options.compares)
+        return Written(self._shown(caller, kind, new), live is None, warnings + anchor_warnings)
 
     def _decide_sealing(self, new: Obj, live: Obj | None) -> tuple[Obj, tuple[str, ...]]:
         """Returns ``new`` with ``confidential``, and a warning if its template is public without its author having said so."""
@@ -516,20 +532,20 @@ class Verbs:
         elif notes is not None and live is not None:
             new = merged(await self._writer.annotate(live, notes, insists=insists), new, live, self._store)
         key = (kind.stored, new["metadata"].get("namespace", ""), new["metadata"]["name"])
-        shown = self._store.find(*key)
+        in_store = self._store.find(*key)
         warnings = await retry_if_overtaken(partial(record_rules, new, live, self._store, self._writer, self._clock.now_s()))
-        if self._store.find(*key) != shown:  # the reader shows each generation once: an older one would stay for good
+        if self._store.find(*key) != in_store:  # the reader shows each generation once: an older one would stay for good
             new = merged(new, new, live, self._store)
         if live is not None and is_waiting(live) and not is_waiting(new):
             with suppress(NotFound, Conflict):  # the acting home node completes the deletion too
-                if shown is not None and shown["metadata"]["uid"] == new["metadata"]["uid"]:
+                if in_store is not None and in_store["metadata"]["uid"] == new["metadata"]["uid"]:
                     new = await self._end(kind, self._store.put(new))
             return new, warnings
         if (
             live is not None
             and not is_once(live)
-            and _may_go(new)
-            and not _may_go(live)
+            and _is_finalized(new)
+            and not _is_finalized(live)
             and live["metadata"].get("deletionTimestamp")
         ):
             await self._writer.release(new)
@@ -538,7 +554,7 @@ class Verbs:
         return new, warnings + await claims.make(new, unmade, self._store, self._writer)
 
     def _put(self, kind: Kind, obj: Obj) -> Obj:
-        if _may_go(obj):
+        if _is_finalized(obj):
             return self._remove(kind, obj)
         return self._roles.put(obj) if kind.grants else self._store.put(obj)
 
@@ -547,8 +563,8 @@ class Verbs:
             self._roles.delete(obj)
         return self._store.delete(kind.stored, obj["metadata"].get("namespace", ""), obj["metadata"]["name"]) or obj
 
-    def _named(self, target: RequestTarget, obj: Obj) -> Obj:
-        """``obj`` with its name (made from generateName when it has none) and the namespace of the path."""
+    def _with_name(self, target: RequestTarget, obj: Obj) -> Obj:
+        """Returns ``obj`` with its name (made from generateName when it has none) and the namespace of the path."""
         kind, metadata = target.kind, dict(obj["metadata"])
         if kind.resource.namespaced:
             if not target.namespace:
@@ -618,7 +634,7 @@ def patched(form: str, obj: Obj, change: object, *, strategic: bool = False) -> 
 
 
 def _object(kind: Kind, obj: Obj) -> Obj:
-    """Check what is the same for all kinds. Raises InvalidInput."""
+    """Returns ``obj`` with its apiVersion, kind and metadata, after the checks that all kinds share. Raises InvalidInput."""
     expected, name = (API_VERSION, kind.stored) if kind.anchored else (kind.resource.api_version, kind.resource.kind)
     for key, value in (("apiVersion", expected), ("kind", name)):
         if obj.get(key, value) != value:
@@ -662,17 +678,17 @@ def _require_kind(live: Obj | None, options: Options) -> None:
         )
 
 
-def _without_node(pod: Obj, shown: Obj) -> Obj:
-    """A pod without the node and the ephemeral containers that it was read with: writing it back asks for neither."""
+def _without_node(pod: Obj, served_pod: Obj) -> Obj:
+    """Returns a pod without the node and the ephemeral containers that it was read with: writing it back asks for neither."""
     spec = pod.get("spec")
-    if not isinstance(spec, dict) or spec.get("nodeName") != shown["spec"]["nodeName"]:
+    if not isinstance(spec, dict) or spec.get("nodeName") != served_pod["spec"]["nodeName"]:
         return pod
     return {
         **pod,
         "spec": {
             name: value
             for name, value in spec.items()
-            if name not in OF_INSTANCE or _names(value) != _names(shown["spec"].get(name))
+            if name not in OF_INSTANCE or _names(value) != _names(served_pod["spec"].get(name))
         },
     }
 
@@ -681,7 +697,7 @@ def _names(value: object) -> object:
     return [dig(item, ["name"]) for item in value] if isinstance(value, list) else value
 
 
-def _compares(sent: object) -> bool:
+def _has_precondition(sent: object) -> bool:
     """True if an object or a patch names the state that it expects."""
     if isinstance(sent, list):
         return any(
@@ -700,23 +716,23 @@ def _renamed(obj: Obj, name: str) -> Obj:
     return {**obj, "metadata": {**obj["metadata"], "name": name}}
 
 
-def _may_go(obj: Obj) -> bool:
-    """Whether it is being deleted, and no finalizer holds that up any more."""
+def _is_finalized(obj: Obj) -> bool:
+    """True if the object is being deleted, and has no finalizer left."""
     return bool(obj["metadata"].get("deletionTimestamp")) and not obj["metadata"].get("finalizers")
 
 
-def _anchored(obj: Obj) -> tuple[object, ...]:
+def _chain_parts(obj: Obj) -> tuple[object, ...]:
     return obj.get("spec") or {}, obj["metadata"].get("labels") or {}, record_of(obj)
 
 
-def _overlay(metadata: Obj) -> Obj:
-    """What a write to the status may change besides: where controllers keep their notes."""
+def _controller_notes(metadata: Obj) -> Obj:
+    """Returns the annotations and finalizers. Controllers keep their notes there, so a write to the status may change them."""
     return {key: metadata.get(key) or type(metadata[key])() for key in ("annotations", "finalizers") if key in metadata}
 
 
 def _preview(new: Obj, live: Obj | None, now: str) -> Obj:
-    """How a dry run's result looks: with what only a real write would set."""
+    """Returns the result of a dry run, with the metadata that only a real write would set."""
     metadata = {"uid": "", "creationTimestamp": now, **new["metadata"]}
-    if live is None or _anchored(new) != _anchored(live):
+    if live is None or _chain_parts(new) != _chain_parts(live):
         metadata["generation"] = metadata.get("generation", 0) + 1
     return {**new, "metadata": metadata}

@@ -2,7 +2,7 @@
 
 A watch ends when its time is over, when the server closes, and, for the controllers, when this node is put in charge of
 other objects: then objects that are no longer theirs are reported as deleted and the watch ends with 410, so that they list
-again. Bookmarks carry the version of a moment at least BOOKMARK_PERIOD_S ago: nothing up to it can be still under way.
+again. A bookmark carries the version of at least BOOKMARK_PERIOD_S ago, so no event up to it can still be under way.
 
 The controllers ask with PLAN_HEADER to be spared the changes that no plan depends on, which are most changes of a status.
 """
@@ -33,7 +33,7 @@ BOOKMARK_PERIOD_S = 30.0
 WATCH_DEFAULT_S = 1800.0
 WATCH_MAX_S = 86400.0
 HEARD_MAX_BYTES = 1 << 12
-"""Of what a client says on a WebSocket, which is nothing but the protocol's own frames."""
+"""The largest message that a client may send on a WebSocket. It has only the protocol's own frames to send."""
 
 Type = Literal["ADDED", "MODIFIED", "DELETED"]
 Show = Callable[[Obj], Obj]
@@ -53,10 +53,10 @@ class Signal:
 
 
 class Watch:
-    """Decides which lines one client's watch is sent. ``show`` makes of a stored object what is sent.
+    """Decides which lines one client's watch is sent. ``show`` turns a stored object into what is sent.
 
-    Of an object that is not ``concerned`` the client never had anything, so nothing is said of it. One that gets another
-    ``identity`` is to the client the end of one object and the beginning of another.
+    The client never had an object for which ``concerned`` is false, so it gets no line about it. An object whose ``identity``
+    changes is sent as deleted, and then as added.
     """
 
     def __init__(
@@ -84,9 +84,9 @@ class Watch:
         self._initial_end = is_true(query.get("sendInitialEvents", ""))
         self.timeout_s = _timeout(query)
         self._seen: dict[tuple[str, str], Obj | None] = {}
-        """What the client has (None: what it does not have); what is not in here it may have."""
+        """The objects that the client has, and None for those that it lacks. The client may or may not have any other."""
         self._renamed: dict[tuple[str, str], tuple[str, Obj]] = {}
-        """Of what is sent under another name than it is stored: that name, and what was sent last."""
+        """For each object that is sent under another name than its stored one: that name, and what was sent last."""
 
     async def lines(self, closing: asyncio.Event, reset: asyncio.Event, is_news: IsNews | None = None) -> AsyncIterator[bytes]:
         """Yields the lines, in batches. Ends with ``closing``, after ``timeout_s``, or with an ERROR line."""
@@ -102,7 +102,7 @@ class Watch:
             yield _line("ERROR", status_of(error))
 
     def _first(self, since: int) -> bytes:
-        """What is there already: sent when the client gave no version, else only remembered."""
+        """Remembers the objects that exist already, and returns their lines if the client gave no version."""
         chunks = []
         for obj in self._objects.list(self._kind.stored):
             if self._since and int(obj["metadata"]["resourceVersion"]) > since:
@@ -110,10 +110,10 @@ class Watch:
             matches = self._match(obj)
             self._seen[_key(obj)] = obj if matches else None
             if matches and (not self._since or self._kind == POD):
-                shown = self._shown(obj)
-                chunks += [_line("ADDED", shown)] if not self._since else []
+                served = self._shown(obj)
+                chunks += [_line("ADDED", served)] if not self._since else []
         if self._held:
-            chunks += [_line("ADDED", shown) for shown in self._held.begin() if not self._since]
+            chunks += [_line("ADDED", served) for served in self._held.begin() if not self._since]
         if self._initial_end:
             chunks.append(self._bookmark(since, {"annotations": {"k8s.io/initial-events-end": "true"}}))
         return b"".join(chunks)
@@ -137,7 +137,7 @@ class Watch:
                 elif not reset.is_set() and self._bookmarks:
                     yield self._bookmark(quiet_since, {})
                 if reset.is_set() and not following.done():
-                    yield self._farewell()
+                    yield self._reset_lines()
                     return
                 quiet_since = self._store.resource_version
         finally:
@@ -149,7 +149,7 @@ class Watch:
         return line
 
     def _event(self, event: WatchEvent, is_news: IsNews | None) -> bytes:
-        """The line of an event; an object that stopped to match is reported as deleted, one that began to, as added."""
+        """Returns the lines of an event. An object that stops matching is sent as deleted, and one that starts to as added."""
         key, obj = _key(event.object), event.object
         if self._held and obj["kind"] == "Workload":
             return _line(*change) if (change := self._held.change(event)) else b""
@@ -178,30 +178,32 @@ class Watch:
         return _line("MODIFIED" if before is not None else "ADDED", self._shown(obj))
 
     def _shown(self, obj: Obj) -> Obj:
-        """What is sent of an object that is there."""
-        shown, key = self._show(obj), _key(obj)
+        """Returns what is sent of an existing object, and remembers it if it is sent under another name."""
+        served, key = self._show(obj), _key(obj)
         self._renamed.pop(key, None)
-        if (name := _name_in(shown)) != key[1]:
-            self._renamed[key] = name, shown
-        return shown
+        if (name := _name_in(served)) != key[1]:
+            self._renamed[key] = name, served
+        return served
 
     def _last(self, obj: Obj) -> Obj:
-        """What is sent of its end: under the name that the client knows, though what gave it that may be gone before it. Another
-        one may have the name by now."""
+        """Returns what is sent of a deleted object, under the name that the client knows.
+
+        The object that gave it that name may be gone already. If another object has the name by now, the name is not used.
+        """
         key = _key(obj)
         is_own = key in self._renamed and not self._has_successor(key)
-        _, shown = self._renamed.pop(key, ("", {}))
+        _, last_sent = self._renamed.pop(key, ("", {}))
         if not is_own:
             return self._show(obj)
-        shown = with_last_status(shown, obj)
-        return {**shown, "metadata": {**shown["metadata"], "resourceVersion": obj["metadata"]["resourceVersion"]}}
+        last_sent = with_last_status(last_sent, obj)
+        return {**last_sent, "metadata": {**last_sent["metadata"], "resourceVersion": obj["metadata"]["resourceVersion"]}}
 
     def _has_successor(self, key: tuple[str, str]) -> bool:
         """True if another object is sent under the name of this renamed one."""
         name = self._renamed[key][0]
-        return any(other != key and (other[0], called) == (key[0], name) for other, (called, _) in self._renamed.items())
+        return any(other != key and (other[0], other_name) == (key[0], name) for other, (other_name, _) in self._renamed.items())
 
-    def _farewell(self) -> bytes:
+    def _reset_lines(self) -> bytes:
         lost = [obj for obj in self._seen.values() if obj is not None and not self._match(obj)]
         gone = Gone("the set of objects that this node coordinates has changed", hint="list again, then watch from there")
         return b"".join([*(_line("DELETED", self._show(obj)) for obj in lost), _line("ERROR", status_of(gone))])
@@ -231,12 +233,12 @@ async def respond(request: web.Request, watch: Watch, closing: asyncio.Event, re
 
 
 async def _respond_by_socket(request: web.Request, lines: AsyncIterator[bytes]) -> web.StreamResponse:
-    """One text message for each event. Browsers want one of the protocols that they offer, and each means the same here.
+    """Sends one text message for each event. Browsers want one of the protocols that they offer, and all mean the same here.
 
     Source: Kubernetes' apiserver, endpoints/handlers/watch.go.
     """
     offered = request.headers.get("Sec-WebSocket-Protocol", "").split(",")
-    socket = PatientSocket(protocols=[one.strip() for one in offered], max_msg_size=HEARD_MAX_BYTES)
+    socket = PatientSocket(protocols=[protocol.strip() for protocol in offered], max_msg_size=HEARD_MAX_BYTES)
     await socket.prepare(request)
     work = [asyncio.ensure_future(_send(socket, lines)), asyncio.ensure_future(_until_gone(socket))]
     try:
@@ -250,13 +252,13 @@ async def _respond_by_socket(request: web.Request, lines: AsyncIterator[bytes]) 
 
 async def _send(socket: web.WebSocketResponse, lines: AsyncIterator[bytes]) -> None:
     with suppress(ConnectionError):
-        async for several in lines:
-            for line in several.splitlines():
+        async for batch in lines:
+            for line in batch.splitlines():
                 await socket.send_str(line.decode())
 
 
 async def _until_gone(socket: web.WebSocketResponse) -> None:
-    """A client that watches has nothing to say."""
+    """Returns when the client has closed the socket. Its messages are ignored."""
     async for _ in socket:
         pass
 
@@ -265,11 +267,11 @@ def _key(obj: Obj) -> tuple[str, str]:
     return obj["metadata"].get("namespace", ""), obj["metadata"]["name"]
 
 
-def _name_in(shown: Obj) -> str:
-    """Of an object, or of the only one in a Table."""
-    rows = shown.get("rows") or ()
-    found = rows[0].get("object") or {} if rows else shown
-    return str((found.get("metadata") or {}).get("name", ""))
+def _name_in(served: Obj) -> str:
+    """Returns the name of an object, or of the only object in a Table."""
+    rows = served.get("rows") or ()
+    obj = rows[0].get("object") or {} if rows else served
+    return str((obj.get("metadata") or {}).get("name", ""))
 
 
 def _line(kind: str, obj: Any) -> bytes:

@@ -14,13 +14,13 @@ from veil.errors import VeilError
 
 _VERBS = {"POST": "create", "PUT": "update", "PATCH": "patch", "DELETE": "delete"}
 _ASKED_AGAIN = ("drain", "evict", "eviction")
-"""Subresources that commands ask for once a second until it is done."""
+"""Commands request these subresources once a second until the work is done."""
 
 PERSON = web.RequestKey("person", str)
 """The person who signs in or out with a request."""
 
 CREATED = web.RequestKey("created", dict[str, str])
-"""What a request has made that its path does not name."""
+"""The object that a request has created, if its path does not name that."""
 
 
 def noting(log: AccessLog, caller: Caller, *, by_socket: bool) -> Middleware:
@@ -47,8 +47,8 @@ def noting(log: AccessLog, caller: Caller, *, by_socket: bool) -> Middleware:
 
     def _note(request: web.Request, code: int | None) -> None:
         target = _target(request)
-        is_spoken = target is not None and target.subresource in SPOKEN
-        is_read = request.method not in _VERBS and not is_spoken
+        is_session = target is not None and target.subresource in SPOKEN
+        is_read = request.method not in _VERBS and not is_session
         is_read |= request.path.startswith(("/apis/authorization.k8s.io/", "/apis/authentication.k8s.io/"))  # reviews
         if is_read and code != 403:
             return
@@ -82,7 +82,7 @@ def _target(request: web.Request) -> RequestTarget | None:
 
 def _object_ref(target: RequestTarget) -> dict[str, str]:
     resource = target.kind.resource
-    found = {
+    reference = {
         "resource": resource.plural,
         "namespace": target.namespace,
         "name": target.name,
@@ -90,7 +90,7 @@ def _object_ref(target: RequestTarget) -> dict[str, str]:
         "apiVersion": resource.api_version.rpartition("/")[2],
         "subresource": target.subresource,
     }
-    return {name: value for name, value in found.items() if value}
+    return {name: value for name, value in reference.items() if value}
 
 
 def _source(request: web.Request, by_socket: bool) -> str:

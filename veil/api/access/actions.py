@@ -29,10 +29,10 @@ def action_of(request: web.Request) -> ApiAction:
         selected = _ONE_NAME.fullmatch(request.query.get("fieldSelector", ""))
         is_narrowed = selected and can_watch and not target.name and action.verb in ("list", "watch")
         return replace(action, name=selected[1]) if selected and is_narrowed else action
-    found = _RESOURCE_ROUTE.fullmatch(route.resource.canonical) if route.resource is not None else None
-    if found is None:
+    route_match = _RESOURCE_ROUTE.fullmatch(route.resource.canonical) if route.resource is not None else None
+    if route_match is None:
         return ApiAction(verb="get" if request.method == "HEAD" else request.method.lower(), path=request.path.rstrip("/") or "/")
-    parts = {name: text.format_map(request.match_info) for name, text in found.groupdict("").items()}
+    parts = {name: text.format_map(request.match_info) for name, text in route_match.groupdict("").items()}
     return ApiAction(verb=_verb(request, parts["name"], can_watch=False), **parts)
 
 

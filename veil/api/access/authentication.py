@@ -17,13 +17,13 @@ from veil.types import Secret
 TOKEN_BYTES = 32
 
 OPEN_PATHS = frozenset({"/healthz", "/livez", "/readyz"})
-"""What answers without a token."""
+"""These paths answer without a token."""
 
 SIGN_IN_PATH = "/sign-in"
 """Routes below it need no token either: users get one there."""
 
 CREDENTIAL = web.RequestKey("credential", Credential)
-"""Absent for the node's own token and sockets."""
+"""The credential of a request's user. It is absent for the node's own token and sockets."""
 
 
 def ensure_token(path: Path) -> Secret:
@@ -49,8 +49,8 @@ def bearer(token: Secret, authenticators: Sequence[Authenticator]) -> Middleware
     async def check(request: web.Request, handler: Handler) -> web.StreamResponse:
         if is_open(request):
             return await handler(request)
-        given = request.headers.get("Authorization", "")
-        if not hmac.compare_digest(given.encode(errors="surrogateescape"), expected):
+        authorization = request.headers.get("Authorization", "")
+        if not hmac.compare_digest(authorization.encode(errors="surrogateescape"), expected):
             if (credential := await _credential(request, authenticators)) is None:
                 raise Unauthenticated("Unauthorized", hint="use the token of the kubeconfig that the node wrote")
             request[CREDENTIAL] = credential

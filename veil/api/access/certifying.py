@@ -19,10 +19,10 @@ from veil.api.access.tls import ApiCertificates
 from veil.durable import replacing
 
 CA_VALIDITY = datetime(1970, 1, 1, tzinfo=UTC), datetime(9999, 12, 31, 23, 59, 59, tzinfo=UTC)
-"""The CA has no end (RFC 5280, 4.1.2.5), because the node cannot renew its copies in kubeconfigs."""
+"""The CA never expires (RFC 5280, 4.1.2.5), because the node cannot renew its copies in kubeconfigs."""
 
 CA_RENEW_BEFORE_DAYS = 5 * 365
-"""A CA of release 0.8.0 ends after ten years. Its successor has the same key and name, so both vouch for the server."""
+"""A CA of release 0.8.0 expires after ten years. Its successor has the same key and name, so both vouch for the server."""
 
 SERVER_DAYS = 365
 RENEW_BEFORE_DAYS = 30
@@ -30,7 +30,7 @@ CLOCK_SKEW = timedelta(hours=1)
 
 
 def main() -> None:
-    """Makes what is missing, ends soon or is for other hosts. Exits with 1, and says why on standard error."""
+    """Makes each certificate that is missing, expires soon or is for other hosts. On failure it prints why, and exits with 1."""
     directory, now_s, *hosts = sys.argv[1:]
     files, ca_key_path = ApiCertificates.of(Path(directory)), Path(directory, "ca.key")
     now = datetime.fromtimestamp(float(now_s), UTC)
@@ -41,13 +41,13 @@ def main() -> None:
             _make_ca(files.ca, ca_key_path, x509.Name.from_rfc4514_string(f"CN=veil node CA {os.urandom(4).hex()}"))
         if not _lasts(ca := x509.load_pem_x509_certificate(files.ca.read_bytes()), now, CA_RENEW_BEFORE_DAYS):
             _make_ca(files.ca, ca_key_path, ca.subject)
-        if not _good(files, hosts, now):
+        if not _is_server_certificate_usable(files, hosts, now):
             _make_server(files, ca_key_path, hosts, now)
     except (OSError, ValueError, TypeError) as error:
         sys.exit(" ".join(str(error).split()))
 
 
-def _good(files: ApiCertificates, hosts: Sequence[str], now: datetime) -> bool:
+def _is_server_certificate_usable(files: ApiCertificates, hosts: Sequence[str], now: datetime) -> bool:
     if not (files.certificate.exists() and files.key.exists()):
         return False
     certificate = x509.load_pem_x509_certificate(files.certificate.read_bytes())

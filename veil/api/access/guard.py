@@ -106,7 +106,7 @@ class Guard:
         if self._caller.controllers or isinstance(self._caller, Guest):
             raise Forbidden("guests and controllers cannot act as another user", hint="leave out --as and --as-group")
         name, groups = request.headers.get("Impersonate-User", ""), request.headers.getall("Impersonate-Group", ())
-        if not all(one and one.isprintable() for one in (name, *groups)):
+        if not all(text and text.isprintable() for text in (name, *groups)):
             raise InvalidInput("acting as another user needs that user's name, and printable names", hint="add --as USER")
         return ApiUser(name, tuple(groups))
 
@@ -130,7 +130,7 @@ def _is_discovery(action: ApiAction) -> bool:
 
 
 def _asks_for_permitted(request: web.Request, action: ApiAction) -> bool:
-    """True for a list or watch across namespaces that is content with those in which the user may do it."""
+    """True for a list or watch across namespaces that asks only for those in which the user is permitted."""
     if (
         not is_true(request.query.get(PERMITTED, ""))
         or action.verb not in ("list", "watch")

@@ -1,8 +1,8 @@
-"""Keeps a namespace's editors from the machines, and holds every writer to the namespace's Pod Security labels.
+"""Keeps a namespace's editors from reaching into the machines, and holds every writer to the namespace's Pod Security labels.
 
-An *editor* is any user who may not change the Namespace. Without the label ``enforce``, editors have the level ``baseline``
-and the others have no limit. A *host workload* breaks that level. Editors may stop one, but they get no program into it: neither
-by its template, nor by a shell, nor by what it mounts.
+An *editor* is any user who may not change the Namespace. Without the label ``enforce``, editors have the level ``baseline`` and
+the others have no limit. A *host workload* breaks that level. Editors may stop one, but cannot run their own program in it:
+neither by its template, nor by a shell, nor by what it mounts.
 """
 
 from collections.abc import Callable, Iterator
@@ -80,7 +80,7 @@ class PodSecurity:
     def check_write(self, new: Obj, live: Obj | None) -> tuple[str, ...]:
         """Returns the warnings for a write of a valid object. Raises Forbidden."""
         if new["kind"] == "Namespace":
-            return self._running_on(new, live) if live else ()
+            return self._warn_of_running(new, live) if live else ()
         if new["kind"] == "GitSource" and live and editors.is_marked(new) and not editors.is_marked(live):
             return (f"this GitSource has an editor's Pod Security until an operator removes its label {editors.AS_EDITOR}",)
         if live is not None and _adds_nothing(new, live):
@@ -95,9 +95,9 @@ class PodSecurity:
             self._check_hooks(new, live)
         elif not self._is_run(new, level):
             self._check_level(new, level)
-        warned = level_of(self._namespace, WARN)
-        faults = violations(new, warned)
-        return (f'would violate PodSecurity "{warned}:latest": {", ".join(faults)}',) if faults else ()
+        warn_level = level_of(self._namespace, WARN)
+        faults = violations(new, warn_level)
+        return (f'would violate PodSecurity "{warn_level}:latest": {", ".join(faults)}',) if faults else ()
 
     def check_claim(self, name: str) -> None:
         """Raises Forbidden if the caller may not replace the data of that claim."""
@@ -110,7 +110,7 @@ class PodSecurity:
         if workload is not None and not violations(workload):
             return lambda: True
         if self._is_confined:
-            raise self._refusal(f"{name} has {', '.join(violations(workload))}") if workload else _unknown(name)
+            raise self._refusal(f"{name} has {', '.join(violations(workload))}") if workload else _unknown_template_error(name)
         return lambda: not self._is_confined
 
     def _is_run(self, obj: Obj, level: str) -> bool:
@@ -127,7 +127,7 @@ class PodSecurity:
 
     def _check_unused(self, obj: Obj) -> None:
         """Raises Forbidden if a host workload reads the object, shares a claim with it, or is scaled by it."""
-        with suppress(*MALFORMED):  # only a reading of annotations can be, and that never passes the schema
+        with suppress(*MALFORMED):  # only what is read from annotations can be malformed, and the schema refuses that
             if obj["kind"] not in ("ConfigMap", "Secret", CLAIM, autoscalers.KIND) and not claims_of(_as_workload(obj), 0):
                 return
         if obj["kind"] != autoscalers.KIND and not all(map(template_in, self._store.list("CronJob", self._name))):
@@ -142,20 +142,23 @@ class PodSecurity:
                     raise self._refusal(f"{used} belongs to {name}, which has {faults}")
 
     def _check_hooks(self, new: Obj, live: Obj | None) -> None:
-        """A backup's hook is a shell in whatever has the claim, and an Instance can outlast its template."""
+        """Raises Forbidden for a new backup hook while this node lacks the template of one of the namespace's Instances.
+
+        A hook is a shell in whichever Instance has the claim, and an Instance can outlast its template.
+        """
         if _hooks(new) - (_hooks(live) if live else set()):
             for instance in self._instances():
                 if self._workload_of(instance) is None:
-                    raise _unknown(instance["metadata"]["name"])
+                    raise _unknown_template_error(instance["metadata"]["name"])
 
     def _refusal(self, what: str) -> Forbidden:
-        """Puts the way out into the message: a GitSource's status and the console show no hint."""
+        """Returns a refusal with the remedy in its message, because a GitSource's status and the console show no hint."""
         return Forbidden(
             f"{what}, so PodSecurity closes it to editors. Have an operator do this, or run {opening_command(self._name)}"
         )
 
     def _host_workloads(self) -> Iterator[Obj]:
-        """Yields the stored ones, and their earlier versions that still run."""
+        """Yields the stored host workloads, and their earlier versions that still run."""
         stored = [obj for kind in WITH_TEMPLATES for obj in self._store.list(kind, self._name)]
         running = {id(workload): workload for workload in map(self._workload_of, self._instances()) if workload}
         return filter(violations, (*stored, *running.values()))
@@ -171,18 +174,18 @@ class PodSecurity:
         revision = revisions.of_instance(self._store, instance)
         return revision["spec"]["workload"] if revision else None
 
-    def _running_on(self, namespace: Obj, before: Obj) -> tuple[str, ...]:
-        """Warns of what a Namespace's new level forbids, and does not end."""
+    def _warn_of_running(self, namespace: Obj, before: Obj) -> tuple[str, ...]:
+        """Returns a warning about the workloads that violate a Namespace's new level. They keep running."""
         if level_of(namespace) == level_of(before):
             return ()
         level = level_of(namespace) or BASELINE
         stored = [obj for kind in WITH_TEMPLATES for obj in self._store.list(kind, namespace["metadata"]["name"])]
         names = sorted(obj["metadata"]["name"] for obj in stored if violations(obj, level))
-        listed = ", ".join(names[:NAMED_MAX]) + (", and more that `veil doctor` lists" if names[NAMED_MAX:] else "")
-        return (f'these violate PodSecurity "{level}:latest", and run until you delete them: {listed}',) if names else ()
+        names_text = ", ".join(names[:NAMED_MAX]) + (", and more that `veil doctor` lists" if names[NAMED_MAX:] else "")
+        return (f'these violate PodSecurity "{level}:latest", and run until you delete them: {names_text}',) if names else ()
 
 
-def _unknown(instance: str) -> Forbidden:
+def _unknown_template_error(instance: str) -> Forbidden:
     return Forbidden(
         f"this node lacks the template of {instance}, so it cannot tell whether PodSecurity opens that pod to editors",
         hint="ask one of the namespace's home nodes, or wait until that pod is replaced",

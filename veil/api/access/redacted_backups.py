@@ -1,6 +1,6 @@
-"""Shows how a claim's backups fare, without the words of jobs, to guests and to users who may not read Secrets.
+"""Removes the jobs' messages from the status of a claim's backups, for guests and for users who may not read Secrets.
 
-These quote restic and hooks, and so the server, bucket and user of a Secret that viewers may not read.
+Those messages quote restic and hooks, and so reveal the server, bucket and user of a Secret that viewers may not read.
 """
 
 from typing import Any
@@ -13,7 +13,7 @@ NOT_LISTED = (
     "the repository is not read for guests of this node, or without the right to read Secrets, so these are the recorded backups"
 )
 
-_WORDS = frozenset({"message", "error", "step", "restoreStep"})
+_TEXT_FIELDS = frozenset({"message", "error", "step", "restoreStep"})
 
 
 def report_for_guests(report: Obj) -> Obj:
@@ -22,11 +22,13 @@ def report_for_guests(report: Obj) -> Obj:
 
 
 def claim_for_guests(claim: Obj) -> Obj:
-    """Returns a claim, whose status has a part of that report."""
+    """Returns a claim without those messages. Its status holds a part of the BackupReport."""
     status = claim["status"]
     if "veilBackup" not in status:
         return claim
-    conditions = [report_for_guests(one) if one["reason"] == COPY_FAILED else one for one in status["conditions"]]
+    conditions = [
+        report_for_guests(condition) if condition["reason"] == COPY_FAILED else condition for condition in status["conditions"]
+    ]
     return {**claim, "status": {**status, "conditions": conditions, "veilBackup": report_for_guests(status["veilBackup"])}}
 
 
@@ -35,4 +37,4 @@ def _for_guests(key: str, value: Any) -> Any:
         return report_for_guests(value)
     if key == "notes":
         return []
-    return WITHHELD if value and key in _WORDS else value
+    return WITHHELD if value and key in _TEXT_FIELDS else value

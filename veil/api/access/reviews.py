@@ -52,10 +52,10 @@ def rules(caller: Caller, authorizer: Authorizer, asked: Obj) -> Obj:
         for resource, _, subresource in [entry["name"].partition("/")]
         for verb in entry["verbs"]
     ]
-    held = authorizer.rules(caller.user, namespace) if caller.user else []
+    user_rules = authorizer.rules(caller.user, namespace) if caller.user else []
     verbs: dict[tuple[str, str, str], list[str]] = {}
     paths: dict[str, list[str]] = {} if caller.user else {"get": sorted(OPEN_PATHS)}
-    for action in dict.fromkeys((*served, *(action for rule in held for action in rule.actions(namespace)))):
+    for action in dict.fromkeys((*served, *(action for rule in user_rules for action in rule.actions(namespace)))):
         if _refusal(caller, authorizer, action):
             continue
         if action.path:
@@ -64,10 +64,10 @@ def rules(caller: Caller, authorizer: Authorizer, asked: Obj) -> Obj:
             verbs.setdefault((action.group, action.full_resource, action.name), []).append(action.verb)
     status = {
         "resourceRules": [
-            {"verbs": found, "apiGroups": [group], "resources": [resource]} | ({"resourceNames": [name]} if name else {})
-            for (group, resource, name), found in verbs.items()
+            {"verbs": allowed_verbs, "apiGroups": [group], "resources": [resource]} | ({"resourceNames": [name]} if name else {})
+            for (group, resource, name), allowed_verbs in verbs.items()
         ],
-        "nonResourceRules": [{"verbs": [verb], "nonResourceURLs": found} for verb, found in paths.items()],
+        "nonResourceRules": [{"verbs": [verb], "nonResourceURLs": urls} for verb, urls in paths.items()],
         "incomplete": False,
     }
     return {
@@ -82,7 +82,7 @@ def rules(caller: Caller, authorizer: Authorizer, asked: Obj) -> Obj:
 def myself(caller: Caller, organisation: str) -> Obj:
     """Returns the answer to a SelfSubjectReview. The node's own token has the name of the listener that it came by."""
     user = caller.user
-    roles = [f"{one.role} in {one.namespace or 'all namespaces'}" for one in user.grants] if user else []
+    roles = [f"{grant.role} in {grant.namespace or 'all namespaces'}" for grant in user.grants] if user else []
     extra = ({"organisation": [organisation]} if organisation else {}) | ({"roles": roles} if roles else {})
     info = {"username": caller.username, "groups": list(dict.fromkeys((*(user.groups if user else ()), AUTHENTICATED)))}
     status = {"userInfo": info | ({"extra": extra} if extra else {})}
@@ -97,7 +97,10 @@ def _question(asked: Obj) -> _Question:
 
 
 def _refusal(caller: Caller, authorizer: Authorizer, action: ApiAction) -> str:
-    """Adds what no role changes: some kinds cannot be written. kubectl names a namespace also for what is in none."""
+    """Returns why ``caller`` may not do the action, or "". Some kinds cannot be written, whatever the roles say.
+
+    kubectl names a namespace even for a kind that has none, so the namespace is dropped then.
+    """
     kind = _BY_NAME.get((action.group, action.resource))
     is_served = kind is not None or action.path or action.group in _WITH_OWN_ROUTES or action.verb == "impersonate"
     if caller.user is None and (not is_served or "*" in (action.resource, action.verb)):

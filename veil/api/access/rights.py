@@ -22,14 +22,14 @@ _VIEW_HINTS = {
     PODS: "a pod belongs to a workload: change the workload; delete a pod to restart it; `veil node drain` empties a node",
     **dict.fromkeys((ENDPOINTS, ENDPOINTSLICES), "they list the pods behind a Service: apply a Service with a selector"),
 }
-"""The way out for those who write what is only shown."""
+"""Says what to do instead of writing a view."""
 
 
 def check_create(caller: Caller, kind: Kind) -> None:
     """Raises Rejected (405) or Forbidden unless ``caller`` may create objects of ``kind``."""
     if _is_off_chain(caller, kind) or (kind.controllers_note and caller.controllers):
         return
-    _writable(kind)
+    _check_writable(kind)
     if kind.controllers_create and not caller.controllers:
         raise Forbidden(f"{kind.resource.plural} are made by this node's controllers", hint=_WORKLOAD_HINT)
     if not kind.anchored and not kind.controllers_create:
@@ -47,7 +47,7 @@ def check_delete(caller: Caller, kind: Kind) -> None:
         check_asks(caller, "restart")
     if kind.restarts or kind.refusal or _is_off_chain(caller, kind):
         return
-    _writable(kind)
+    _check_writable(kind)
     if kind.controllers_create and not caller.controllers:
         raise Forbidden(f"{kind.resource.plural} are removed by this node's controllers", hint=_WORKLOAD_HINT)
     if not kind.anchored and not kind.controllers_create:
@@ -63,7 +63,7 @@ def check_update(caller: Caller, kind: Kind, *, status: bool) -> None:
     """Raises Rejected (405) or Forbidden unless ``caller`` may update objects of ``kind``, or their ``status``."""
     if _is_off_chain(caller, kind) or (kind.cordons and not status and not caller.controllers):
         return
-    _writable(kind)
+    _check_writable(kind)
     if caller.controllers or (kind.anchored and not status):
         return
     what = f"the status of {kind.resource.plural}" if status else kind.resource.plural
@@ -89,7 +89,7 @@ def check_cordon(before: Obj, after: Obj) -> None:
 def check_asks(caller: Caller, subresource: str) -> None:
     """Raises Forbidden unless ``caller`` may ask for ``subresource``.
 
-    Guests ask for what viewers read, controllers for nothing that only people need.
+    Guests may ask only for what viewers read. Controllers may not ask for what only people need.
     """
     content = SUBRESOURCES[subresource]
     if not reads((Party.VIEWER,), content):
@@ -116,7 +116,10 @@ def allowed(caller: Caller, kind: Kind, verb: str, subresource: str) -> bool:
 
 
 def _is_off_chain(caller: Caller, kind: Kind) -> bool:
-    """True for a kind that users write past the chain. Controllers act for a namespace's editors, so they write no role."""
+    """True for a kind that users write, and that the chain does not hold.
+
+    Raises Forbidden if controllers write a role, because they act for a namespace's editors.
+    """
     if kind.grants and caller.controllers:
         raise Forbidden(f"{kind.resource.plural} are not for controllers", hint="use the node's own API")
     return kind.grants or bool(kind.needless)
@@ -128,7 +131,7 @@ def _hint(kind: Kind) -> str:
     return _REGISTRY_HINT if kind.resource.kind == "Node" else ""
 
 
-def _writable(kind: Kind) -> None:
+def _check_writable(kind: Kind) -> None:
     if kind.view:
         raise Rejected(
             405,

@@ -1,7 +1,7 @@
 """Judges and keeps what users write of Roles, RoleBindings and their cluster forms.
 
-A stored object that is not in the organisation's book stays out of it when it is changed: a chart's upgrade changes labels, and
-must not turn a binding on that the operator accepted as having no effect.
+Only what is in the organisation's :class:`RoleBook` has an effect. A stored object that is not in it stays out when it is
+changed: a chart's upgrade changes labels, and must not turn a binding on that the operator accepted as having no effect.
 """
 
 import uuid

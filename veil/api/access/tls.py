@@ -33,17 +33,17 @@ class ApiCertificates:
 
 
 def ensure_certificates(directory: Path, hosts: Sequence[str], clock: Clock) -> ApiCertificates:
-    """Returns the certificates in ``directory``, and makes what is missing, ends soon or is for other hosts.
+    """Returns the certificates in ``directory``, and makes each that is missing, expires soon or is for other hosts.
 
     It waits for a child process (:mod:`veil.api.access.certifying`). Raises ConfigInvalid.
     """
     directory.mkdir(parents=True, exist_ok=True, mode=0o700)
     command = [sys.executable, "-m", "veil.api.access.certifying", str(directory), str(clock.now_s()), *hosts]
-    done = subprocesses.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace")
-    if done.returncode:
-        said = (done.stderr.splitlines() or [f"exit code {done.returncode}"])[-1]
+    process = subprocesses.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace")
+    if process.returncode:
+        last_line = (process.stderr.splitlines() or [f"exit code {process.returncode}"])[-1]
         raise ConfigInvalid(
-            f"{directory}: the API's certificates cannot be read or created: {said}",
+            f"{directory}: the API's certificates cannot be read or created: {last_line}",
             hint="delete them: the node creates new ones",
         )
     return ApiCertificates.of(directory)

@@ -60,15 +60,19 @@ class _ViewedStore:
 
     def watch(self, kind: str, since_rv: int, *also: str) -> AsyncIterator[WatchEvent]:
         events, filtered = self._store.watch(kind, since_rv, *also), _KINDS & {kind, *also}
-        return self._watch(events, {_key(obj): obj for each in filtered for obj in self.list(each)}) if filtered else events
+        return (
+            self._watch(events, {_key(obj): obj for filtered_kind in filtered for obj in self.list(filtered_kind)})
+            if filtered
+            else events
+        )
 
-    async def _watch(self, events: AsyncIterator[WatchEvent], shown: dict[Key, Obj]) -> AsyncIterator[WatchEvent]:
+    async def _watch(self, events: AsyncIterator[WatchEvent], last_shown: dict[Key, Obj]) -> AsyncIterator[WatchEvent]:
         """Once the right to view an object has ended, its next change is reported as its deletion, in its last shown state."""
         async for event in events:
-            last = shown.pop(_key(event.object), None)
+            last = last_shown.pop(_key(event.object), None)
             if self._shows(event.object):
                 if event.type != "DELETED":
-                    shown[_key(event.object)] = event.object
+                    last_shown[_key(event.object)] = event.object
                 yield event
             elif last is not None:
                 metadata = last["metadata"] | {"resourceVersion": str(event.rv)}

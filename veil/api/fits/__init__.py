@@ -1,1 +1,1 @@
-"""The API answers "would it fit?": it writes a trial, waits until its places are counted, and removes it."""
+"""The API answers "would it fit?": it writes a trial Workload, waits until its places are counted, and removes it."""

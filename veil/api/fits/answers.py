@@ -1,4 +1,4 @@
-"""Reads a trial's status, and words the answer. Pure.
+"""Turns a trial's status into the answer for the user. Pure.
 
 Only a count is an answer. A refusal to decide, such as the hourly limit, says nothing about room and is never shown as "no".
 """
@@ -41,14 +41,14 @@ REMOVED = TrialReading(None, "Interrupted", "its trial was deleted before the an
 
 def reading_of(trial: Obj) -> TrialReading | None:
     """Returns how the question has ended; None while it is open."""
-    ended = (trial.get("status") or {}).get("trial")
-    if not ended:
+    result = (trial.get("status") or {}).get("trial")
+    if not result:
         return None
-    if ended["reason"] in SEARCHED_TO_THE_END | REFUSED_BY_SITES:
-        return TrialReading(ended["places"], ended["reason"], ended.get("message", ""))
-    so_far = f" after places for {ended['places']} of {ended['replicas']} replicas" if ended["places"] else ""
-    why = ended.get("message") or "the cluster did not decide"
-    return TrialReading(None, ended["reason"], f"the search ended{so_far}: {why}; see `veil why --reason {ended['reason']}`")
+    if result["reason"] in SEARCHED_TO_THE_END | REFUSED_BY_SITES:
+        return TrialReading(result["places"], result["reason"], result.get("message", ""))
+    so_far = f" after places for {result['places']} of {result['replicas']} replicas" if result["places"] else ""
+    why = result.get("message") or "the cluster did not decide"
+    return TrialReading(None, result["reason"], f"the search ended{so_far}: {why}; see `veil why --reason {result['reason']}`")
 
 
 def timed_out(trial: Obj | None, timeout_s: float) -> TrialReading:
@@ -87,7 +87,15 @@ def cost_of(rounds: Sequence[Obj], per_hour: int, *, answered: int) -> Obj:
     ``answered`` is the number of replicas that the answer is about; 0 without an answer. A new template counts as one replica
     more (:mod:`veil.store.journal.asked`).
     """
-    decided = [one for one in rounds if one["outcome"] == NO_NODE_FITS or any(step["step"] == _DECIDED for step in one["steps"])]
-    asked = len({replica for one in decided for replica in one["replicas"]}) or answered
+    decided = [
+        round_
+        for round_ in rounds
+        if round_["outcome"] == NO_NODE_FITS or any(step["step"] == _DECIDED for step in round_["steps"])
+    ]
+    replica_count = len({replica for round_ in decided for replica in round_["replicas"]}) or answered
     decisions = max(len(decided), bool(answered))
-    return {"decisions": int(decisions), "replicas": asked + 1 if per_hour and asked else 0, "replicasPerHour": per_hour}
+    return {
+        "decisions": int(decisions),
+        "replicas": replica_count + 1 if per_hour and replica_count else 0,
+        "replicasPerHour": per_hour,
+    }

@@ -6,10 +6,13 @@ from veil.objects.split import ObjectParts
 
 
 class TrialTerms(Protocol):
-    """Says what a trial meets in this cluster, from public facts. Implemented by :class:`veil.node.trial_terms.ClusterTerms`."""
+    """Says which public conditions apply to a trial in this cluster.
+
+    Implemented by :class:`veil.node.trial_terms.ClusterTerms`.
+    """
 
     def hears(self, namespace: str) -> bool:
-        """True if this node is told how the namespace's replicas fare."""
+        """True if this node receives the status of the namespace's replicas."""
         ...
 
     def eligible_count(self, trial: ObjectParts) -> int:

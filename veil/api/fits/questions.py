@@ -63,10 +63,10 @@ class FitQuestions:
         Raises InvalidInput, NotFound, Forbidden, and what a write raises. After the first answer, an error becomes the item of
         its workload instead: the answers so far were paid for.
         """
-        asked = [obj for obj in self._request.objects if obj["kind"] in fits.ASKED_KINDS]
-        self._check(asked)
+        workloads = [obj for obj in self._request.objects if obj["kind"] in fits.ASKED_KINDS]
+        self._check(workloads)
         items: list[Obj] = []
-        for obj in asked:
+        for obj in workloads:
             if self._request.is_abandoned():
                 items.append(fits.unanswered(obj, answers.INTERRUPTED.reason, answers.INTERRUPTED.message))
                 continue
@@ -78,12 +78,12 @@ class FitQuestions:
                 items.append(fits.failed(obj, error))
         return fits.review(items, (obj for obj in self._request.objects if obj["kind"] not in fits.ASKED_KINDS))
 
-    def _check(self, asked: Sequence[Obj]) -> None:
-        if not asked:
+    def _check(self, workloads: Sequence[Obj]) -> None:
+        if not workloads:
             raise ConfigInvalid(fits.NO_WORKLOAD, hint=fits.NO_WORKLOAD_HINT)
-        if len(asked) > WORKLOADS_MAX:
-            raise LimitExceeded(f"{len(asked)} workloads are too many: WORKLOADS_MAX is {WORKLOADS_MAX}", hint="ask in parts")
-        for namespace in dict.fromkeys(obj["metadata"]["namespace"] for obj in asked):
+        if len(workloads) > WORKLOADS_MAX:
+            raise LimitExceeded(f"{len(workloads)} workloads are too many: WORKLOADS_MAX is {WORKLOADS_MAX}", hint="ask in parts")
+        for namespace in dict.fromkeys(obj["metadata"]["namespace"] for obj in workloads):
             if self._store.find("Namespace", "", namespace) is None:
                 raise NotFound.of_object("namespaces", namespace, hint="apply the Namespace first: it pays for the question")
             if not self._terms.hears(namespace):
@@ -95,9 +95,9 @@ class FitQuestions:
     async def _item(self, obj: Obj) -> Obj:
         workload = trials.workload_of(with_confidential(obj, None, by_default=self._sources.writer.seals_by_default()))
         namespace, spec = workload["metadata"]["namespace"], workload["spec"]
-        named = trials.claims_of(workload, lambda name: self._claim(namespace, name))
-        claims, replicas = [claim for claim in named.values() if claim], trials.replicas_at_once(workload)
-        if missing := [name for name, claim in named.items() if claim is None]:
+        claims_by_name = trials.claims_of(workload, lambda name: self._claim(namespace, name))
+        claims, replicas = [claim for claim in claims_by_name.values() if claim], trials.replicas_at_once(workload)
+        if missing := [name for name, claim in claims_by_name.items() if claim is None]:
             message = f"it names the PersistentVolumeClaim {missing[0]}, which is not there: add the claim to the manifest"
             return fits.unanswered(obj, answers.CLAIM_MISSING, message)
         if claims and replicas > 1 and not any(any(places_of(claim)) for claim in claims):
@@ -110,18 +110,20 @@ class FitQuestions:
         if self._store.find(obj["kind"], namespace, obj["metadata"]["name"]) is not None:
             item["notes"].append(BESIDES)
         if replicas and eligible:
-            reading = await self._try(trials.trial_of(workload, name, replicas, claims), item)
+            reading = await self._run_trial(trials.trial_of(workload, name, replicas, claims), item)
         else:
             reading = TrialReading(0, answers.NO_CANDIDATES)
         return item | answers.worded(reading, replicas, together=bool(spec.get("together")))
 
     def _claim(self, namespace: str, name: str) -> Obj | None:
-        """A claim that exists goes before the manifest's: it may have a node already."""
-        given = (obj for obj in self._request.objects if obj["kind"] == CLAIM and obj["metadata"]["namespace"] == namespace)
-        written = next(({**obj, "status": {}} for obj in given if obj["metadata"]["name"] == name), None)
-        return self._store.find(CLAIM, namespace, name) or written
+        """Returns the stored claim, or else the manifest's. The stored one comes first, because it may have a node already."""
+        manifest_claims = (
+            obj for obj in self._request.objects if obj["kind"] == CLAIM and obj["metadata"]["namespace"] == namespace
+        )
+        in_manifest = next(({**obj, "status": {}} for obj in manifest_claims if obj["metadata"]["name"] == name), None)
+        return self._store.find(CLAIM, namespace, name) or in_manifest
 
-    async def _try(self, trial: Admitted, item: Obj) -> TrialReading:
+    async def _run_trial(self, trial: Admitted, item: Obj) -> TrialReading:
         """Writes the trial, waits, and removes it. It notes the cost in ``item``."""
         parts, rounds = trial.parts, self._sources.rounds
         try:
@@ -131,8 +133,8 @@ class FitQuestions:
         try:
             per_hour = self._terms.replicas_per_hour(parts)
             reading = await self._reading(parts.namespace, parts.name)
-            noted = await rounds.rounds(parts.namespace, parts.name) if rounds is not None else []
-            item["cost"] = answers.cost_of(noted, per_hour, answered=parts.replicas if reading.fitting is not None else 0)
+            known_rounds = await rounds.rounds(parts.namespace, parts.name) if rounds is not None else []
+            item["cost"] = answers.cost_of(known_rounds, per_hour, answered=parts.replicas if reading.fitting is not None else 0)
             needed = self._terms.needed_permissions(parts, reading.reason)
             return TrialReading(reading.fitting, answers.PERMISSION_NEEDED, needed) if needed else reading
         finally:

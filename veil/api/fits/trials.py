@@ -28,7 +28,7 @@ from veil.wire.steering import Steering
 NAME_PREFIX = "fits-"
 
 NO_IMAGE = "veil.dev/trial"
-"""A template has to name an image. No registry is asked for one of this host."""
+"""A template has to name an image. Nodes ask no registry for an image of the host ``veil.dev``."""
 
 
 def workload_of(obj: Obj) -> Obj:
@@ -44,33 +44,33 @@ def replicas_at_once(workload: Obj) -> int:
 
 def claims_of(workload: Obj, find: Callable[[str], Obj | None]) -> dict[str, Obj | None]:
     """Returns the PersistentVolumeClaims that the workload names; None for one that ``find`` cannot read."""
-    found = {name: find(name) for name in named_claims(workload["spec"]["template"])}
-    return {name: claim if claim and claim.get("spec") else None for name, claim in found.items()}
+    claims = {name: find(name) for name in named_claims(workload["spec"]["template"])}
+    return {name: claim if claim and claim.get("spec") else None for name, claim in claims.items()}
 
 
 def trial_of(workload: Obj, name: str, replicas: int, claims: Sequence[Obj] = ()) -> Admitted:
     """Returns the trial ``name`` for so many replicas of ``workload``, which names ``claims``."""
     spec = workload["spec"]
     placement = spec["placement"] | ({"antiAffinity": True} if spec.get("everyNode") else {})
-    asked = {"trial": True, "replicas": replicas, "confidential": spec["confidential"], "placement": placement}
+    trial_spec = {"trial": True, "replicas": replicas, "confidential": spec["confidential"], "placement": placement}
     metadata = {"name": name, "namespace": workload["metadata"]["namespace"]}
     bare = Admitted.of(
         {
             "apiVersion": API_VERSION,
             "kind": "Workload",
             "metadata": metadata,
-            "spec": asked | {"template": _bare(spec["template"])},
+            "spec": trial_spec | {"template": _bare(spec["template"])},
         }
     )
     original = split({key: value for key, value in workload.items() if key != "status"})
     assert original.resources is not None
     assert bare.parts.resources is not None
-    homeless = [claim["spec"] for claim in claims if not any(places_of(claim))]
+    unplaced = [claim["spec"] for claim in claims if not any(places_of(claim))]
     fills = {CLAIM: {str(number): {"imageFiles": begins_with_image(claim["spec"])} for number, claim in enumerate(claims)}}
     resources = structs.replace(
         bare.parts.resources,
         needs=with_contents(original.resources.needs, fills),
-        data_bytes=original.resources.data_bytes + sum(parse_bytes(size_of(claim)) for claim in homeless),
+        data_bytes=original.resources.data_bytes + sum(parse_bytes(size_of(claim)) for claim in unplaced),
     )
     place = common_place(place for claim in claims for place in places_of(claim))
     steering = Steering(places=(place,) * replicas if place else original.steering.places[:1])
@@ -78,7 +78,7 @@ def trial_of(workload: Obj, name: str, replicas: int, claims: Sequence[Obj] = ()
 
 
 def _bare(template: Obj) -> Obj:
-    """Keeps one container for each of the original's, because a runtime class costs memory for each."""
+    """Returns a trial's template. It has one container for each of the original's: a runtime class costs memory for each."""
     containers = [
         {"name": f"c{number}", "image": NO_IMAGE, "resources": container.get("resources", {})}
         for number, container in enumerate(lasting(template))

@@ -1,8 +1,8 @@
-"""The API shows lists as their author wrote them, where they mean the same as those that are anchored.
+"""The API shows lists as their author wrote them, where they mean the same as those on the chain.
 
-`kubectl apply` compares lists of kinds that it does not know as a whole. What is anchored has quantities as text
-and no defaults inside of lists, so that it would call each apply a change. It keeps what was applied last in an annotation: that
-is shown again. Lists of many objects have the anchored form.
+For kinds that it does not know, `kubectl apply` compares each list as a whole. The chain's form has quantities as text and no
+defaults inside lists, so kubectl would call each apply a change. kubectl keeps what it applied last in an annotation, and the API
+shows the lists from there. A request that lists many objects gets the chain's form.
 """
 
 from functools import lru_cache
@@ -51,7 +51,7 @@ def newly_applied(new: Obj, live: Obj | None) -> list[Obj]:
 
 @lru_cache(maxsize=64)
 def _read(text: str, kind: str) -> tuple[Any, Any]:
-    """The spec in ``text``, and what would be anchored of it. Nothing of what users can write by hand is sure to be right."""
+    """Returns the spec in ``text`` and the chain's form of it, or None twice: users can write anything into the annotation."""
     try:
         written = msgspec.json.decode(text)
         if written["kind"] == kind:

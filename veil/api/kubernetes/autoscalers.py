@@ -10,10 +10,10 @@ UNKNOWN = "<unknown>"
 
 
 def targets(spec: Obj, current: Sequence[Obj]) -> str:
-    """Returns each metric of ``spec`` with its ``current`` value. A writer can seal any spec, so this expects none."""
+    """Returns each metric of ``spec`` with its ``current`` value. A writer can seal any spec, so this assumes no shape."""
     metrics = metrics_of(spec)
-    listed = enumerate(metrics if isinstance(metrics, list) else ())
-    return ", ".join(_target(metric, current[index] if index < len(current) else {}) for index, metric in listed)
+    numbered = enumerate(metrics if isinstance(metrics, list) else ())
+    return ", ".join(_target(metric, current[index] if index < len(current) else {}) for index, metric in numbered)
 
 
 def _target(metric: Obj, current: Obj) -> str:

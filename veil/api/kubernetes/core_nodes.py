@@ -1,6 +1,6 @@
 """The API shows Nodes as Kubernetes Nodes, so that `kubectl get nodes`, `kubectl cordon` and tools that know only those work.
 
-A view: nothing is stored. What a node can hold is known to nobody but itself, so there is no capacity in it.
+This is a view: nothing is stored. It shows no capacity, because only the node itself knows what it can hold.
 """
 
 from veil.types import Obj
@@ -9,7 +9,7 @@ from veil.wire.offers import ARCH_LABEL, OS
 _KEPT = ("name", "uid", "creationTimestamp", "labels", "annotations", "resourceVersion", "generation")
 
 _RELEASED_FOR = "amd64"
-"""Releases whose nodes do not say their architecture were made for this one alone."""
+"""The architecture of a node that reports none. Such releases were made for this one alone."""
 
 
 def core_node(node: Obj) -> Obj:
@@ -21,12 +21,12 @@ def core_node(node: Obj) -> Obj:
         condition.pop("errorClass", None)  # strict clients refuse a field that Kubernetes lacks
     taints = [{"key": key, "value": value, "effect": "NoSchedule"} for key, value in sorted((spec.get("taints") or {}).items())]
     words = ["Ready" if ready else "NotReady", *(["SchedulingDisabled"] if spec.get("unschedulable") else [])]
-    shown: Obj = {"unschedulable": True} if spec.get("unschedulable") else {}
+    core_spec: Obj = {"unschedulable": True} if spec.get("unschedulable") else {}
     return {
         "apiVersion": "v1",
         "kind": "Node",
         "metadata": {key: node["metadata"][key] for key in _KEPT if key in node["metadata"]},
-        "spec": shown | ({"taints": taints} if taints else {}),
+        "spec": core_spec | ({"taints": taints} if taints else {}),
         "status": {
             "conditions": [*conditions, {"type": "Ready", "status": "True" if ready else "False", "reason": reason}],
             "addresses": [{"type": "Hostname", "address": node["metadata"]["name"]}],
@@ -37,7 +37,7 @@ def core_node(node: Obj) -> Obj:
 
 
 def _ready(status: Obj) -> tuple[bool, str]:
-    """A member that answers, and why not."""
+    """Returns whether the node is a member that answers, and the reason."""
     if status.get("phase") not in ("Active", "Cordoned"):
         return False, str(status.get("phase") or "Unknown")
     conditions: dict[str, Obj] = {item["type"]: item for item in status.get("conditions") or []}
@@ -48,7 +48,7 @@ def _ready(status: Obj) -> tuple[bool, str]:
 
 
 def _info(status: Obj, labels: Obj) -> Obj:
-    """Kubernetes has these fields required; of other machines nothing is known."""
+    """Returns the ``nodeInfo``. Kubernetes requires all its fields, and those that Veil does not know are empty."""
     names = ("machineID", "systemUUID", "bootID", "kernelVersion", "osImage", "containerRuntimeVersion", "kubeProxyVersion")
     version = f"veil-{status['version']}" if status.get("version") else ""
     known = {"kubeletVersion": version, "operatingSystem": OS, "architecture": labels.get(ARCH_LABEL, _RELEASED_FOR)}

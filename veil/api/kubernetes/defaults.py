@@ -16,10 +16,9 @@ _CONTEXT = "securityContext"
 
 
 def with_defaults(obj: Obj) -> Obj:
-    """Returns ``obj`` with the defaults of its containers (a Pod, or what has a template of pods), of a NetworkPolicy's ports, or
-    of a Service's ports and address.
+    """Returns a copy of ``obj`` with the defaults of its containers, its ports or its address.
 
-    It is not changed itself.
+    That covers a Pod, whatever has a template of pods, a NetworkPolicy's ports, and a Service's ports and address.
     """
     spec = obj.get("spec")
     if not isinstance(spec, dict):
@@ -29,12 +28,18 @@ def with_defaults(obj: Obj) -> Obj:
         address = spec.get("clusterIP") or usual(f"{obj['metadata']['namespace']}/{obj['metadata']['name']}")
         return {**obj, "spec": {**spec, "clusterIP": address, **({"ports": ports} if ports else {})}}
     if obj.get("kind") == "NetworkPolicy":
-        return {**obj, "spec": spec | {way: [_rule(one) for one in spec[way]] for way in ("ingress", "egress") if way in spec}}
+        return {
+            **obj,
+            "spec": spec
+            | {direction: [_rule(rule) for rule in spec[direction]] for direction in ("ingress", "egress") if direction in spec},
+        }
     if "jobTemplate" in spec:
         return {**obj, "spec": {**spec, "jobTemplate": with_defaults(spec["jobTemplate"])}}
     if "template" in spec:
         return {**obj, "spec": {**spec, "template": with_defaults(spec["template"])}}
-    filled = {kind: [_container(one) for one in spec[kind]] for kind in ("containers", "initContainers") if kind in spec}
+    filled = {
+        kind: [_container(container) for container in spec[kind]] for kind in ("containers", "initContainers") if kind in spec
+    }
     context: Obj = {_CONTEXT: {}} if obj.get("kind") == "Pod" else {}  # `kubectl debug` crashes without one
     return {**obj, "spec": context | spec | filled}
 
@@ -60,15 +65,17 @@ def _container(container: Obj) -> Obj:
 
 
 def _filled(value: Any, part: Schema) -> Any:
-    """What is 0 or empty by default means the same when it is left out."""
-    known = part.get("properties", {})
-    given = {name: _filled(below, known.get(name, {})) if isinstance(below, dict) else below for name, below in value.items()}
-    return {name: below["default"] for name, below in known.items() if below.get("default")} | given
+    """Returns ``value`` with the schema's defaults. A default of 0 or empty is left out, which means the same."""
+    properties = part.get("properties", {})
+    set_values = {
+        name: _filled(below, properties.get(name, {})) if isinstance(below, dict) else below for name, below in value.items()
+    }
+    return {name: below["default"] for name, below in properties.items() if below.get("default")} | set_values
 
 
 @cache
 def _fields() -> Schema:
-    """Of a container."""
+    """Returns the schemas of a container's fields."""
     template = schema("Workload")["properties"]["spec"]["properties"]["template"]
     fields: Schema = template["properties"]["containers"]["items"]["properties"]
     return fields

@@ -20,12 +20,12 @@ SERVICE_NAME = "kubernetes.io/service-name"
 def endpoints(service: Obj, store: ObjectStore) -> Obj:
     """Returns the Endpoints of ``service``: the ready pods behind it, and those that are not ready."""
     behind = _listed(service, store)
-    found: dict[bool, list[Obj]] = {True: [], False: []}
+    by_readiness: dict[bool, list[Obj]] = {True: [], False: []}
     for address, instance in _replicas(service, behind, store):
         node = {"nodeName": name} if (name := (instance.get("status") or {}).get("node")) else {}
-        found[_is_ready(instance)].append({"ip": address, **node, "targetRef": _reference(instance)})
-    named = {"addresses": found[True], "notReadyAddresses": found[False]}
-    subset = {name: addresses for name, addresses in named.items() if addresses}
+        by_readiness[_is_ready(instance)].append({"ip": address, **node, "targetRef": _reference(instance)})
+    by_field = {"addresses": by_readiness[True], "notReadyAddresses": by_readiness[False]}
+    subset = {name: addresses for name, addresses in by_field.items() if addresses}
     subsets = [{**subset, "ports": _ports(behind)}] if subset else []
     return {"apiVersion": "v1", "kind": "Endpoints", "metadata": _metadata(service, "Endpoints"), "subsets": subsets}
 
@@ -56,13 +56,13 @@ def endpoint_slice(service: Obj, store: ObjectStore) -> Obj:
 
 def _listed(service: Obj, store: ObjectStore) -> Listed:
     namespace, name = service["metadata"]["namespace"], service["metadata"]["name"]
-    found = listed(store.list("Workload", namespace), [service])
-    return next((one for one in found if one.name == name), Listed(name, (), ()))
+    services = listed(store.list("Workload", namespace), [service])
+    return next((entry for entry in services if entry.name == name), Listed(name, (), ()))
 
 
 def _replicas(service: Obj, behind: Listed, store: ObjectStore) -> Iterator[tuple[str, Obj]]:
-    """The newest Instance of each replica, and its address."""
-    metadata, workloads = service["metadata"], {one.workload for one in behind.workloads}
+    """Yields the address and the newest Instance of each replica."""
+    metadata, workloads = service["metadata"], {backend.workload for backend in behind.workloads}
     newest: dict[str, Obj] = {}
     for instance in store.list("Instance", metadata["namespace"]) if workloads else ():
         spec, phase = instance["spec"], (instance.get("status") or {}).get("phase")
@@ -79,7 +79,7 @@ def _is_ready(instance: Obj) -> bool:
 
 
 def _ports(behind: Listed) -> list[Obj]:
-    names: dict[tuple[str, int], str] = {(one.protocol, one.port): one.name for one in behind.called}
+    names: dict[tuple[str, int], str] = {(named_port.protocol, named_port.port): named_port.name for named_port in behind.called}
     known = [("TCP", port) for port in behind.ports] + [("UDP", port) for port in behind.udp_ports]
     return [{"name": names.get((protocol, port), ""), "port": port, "protocol": protocol} for protocol, port in known]
 
@@ -90,7 +90,7 @@ def _reference(instance: Obj) -> Obj:
 
 
 def _metadata(service: Obj, kind: str) -> Obj:
-    """Without annotations: those are the Service's."""
+    """Returns the Service's metadata for its view ``kind``, with a uid of its own and without annotations."""
     metadata = service["metadata"]
     kept = {
         key: metadata[key] for key in ("name", "namespace", "labels", "creationTimestamp", "resourceVersion") if key in metadata

@@ -1,6 +1,7 @@
 """Keeps the ephemeral containers of a pod as they were written, in an annotation of its Instance. Pure.
 
-Only the node that was asked has that. Other home nodes know their names from the Instance's status.
+Only the node that received the request has that annotation. Other home nodes know the containers' names from the Instance's
+status.
 """
 
 import msgspec
@@ -22,7 +23,7 @@ def with_ephemeral(instance: Obj, container: Obj) -> Obj:
 
 
 def ephemeral_of(instance: Obj, template: Obj) -> list[Obj]:
-    """Returns those of the Instance's present pod, which runs ``template``."""
+    """Returns the ephemeral containers of the Instance's present pod, which runs ``template``."""
     written = _written(instance)
     own = [*template.get("containers", ()), *template.get("initContainers", ())]
     further = (instance.get("status") or {}).get("containers", [])[len(own) :]

@@ -94,9 +94,11 @@ class PodEvictions:
             self._leaving.pop(key, None)
             raise Rejected(404, "NotFound", f'pods "{name}" not found on {node}', warnings=tuple(drain_warnings(node, drain)))
         self._leaving[key] = node, now_s
-        named = ", ".join(f"{entry['namespace']}/{entry['name']} ({entry['reason'] or entry['state']})" for entry in left[:3])
+        first_names = ", ".join(
+            f"{entry['namespace']}/{entry['name']} ({entry['reason'] or entry['state']})" for entry in left[:3]
+        )
         more = f" and {len(left) - 3} more" if len(left) > 3 else ""
-        raise Rejected(429, "TooManyRequests", f"still on {node}: {named}{more}")
+        raise Rejected(429, "TooManyRequests", f"still on {node}: {first_names}{more}")
 
 
 def _placeholder_pod(replica: Obj, node: str) -> Obj:

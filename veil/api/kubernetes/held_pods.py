@@ -13,7 +13,7 @@ from veil.types import Obj, metadata_of
 
 
 class HeldPods:
-    """Knows which of them one watch's client has. ``match`` and ``show`` take their Workloads."""
+    """Knows which held Pods one watch's client has. ``match`` and ``show`` take their Workloads."""
 
     def __init__(self, store: ObjectStore, match: Match, show: Callable[[Obj], Obj]) -> None:
         self._store = store
@@ -23,10 +23,10 @@ class HeldPods:
         self._uids: set[str] = set()
 
     def begin(self) -> list[Obj]:
-        """Returns those that are there already, as they are sent."""
-        found = list(filter(self._is_held, self._store.list("Workload")))
-        self._began_rv, self._uids = self._store.resource_version, {one["metadata"]["uid"] for one in found}
-        return list(map(self._show, found))
+        """Returns the Pods that are held already, in the form in which they are sent."""
+        held = list(filter(self._is_held, self._store.list("Workload")))
+        self._began_rv, self._uids = self._store.resource_version, {pod["metadata"]["uid"] for pod in held}
+        return list(map(self._show, held))
 
     def outlasts(self, instance: Obj) -> Obj | None:
         """Returns the Workload of the Instance's Pod, if only that is left."""

@@ -7,7 +7,7 @@ _NAMES = ("controller-uid", "batch.kubernetes.io/controller-uid")
 
 
 def uid_labels(workload: Obj) -> dict[str, str]:
-    """Returns nothing for a Workload that is no Job. A label of its template goes before these."""
+    """Returns the labels with a Job's uid, and none for other Workloads. The template's own labels override these."""
     uid = workload["metadata"].get("uid")
     return dict.fromkeys(_NAMES, uid) if uid and jobs.holds(workload) else {}
 
@@ -19,13 +19,13 @@ def with_uid_labels(job: Obj, workload: Obj) -> Obj:
 
 def without_uid_labels(new: Obj, live: Obj) -> Obj:
     """Returns the Workload ``new`` without the labels that were only shown, so that writing a Job back does not run it again."""
-    shown, labels = uid_labels(live).items() - _labels(live).items(), _labels(new)
-    own = {name: value for name, value in labels.items() if (name, str(value)) not in shown}
+    only_shown, labels = uid_labels(live).items() - _labels(live).items(), _labels(new)
+    own = {name: value for name, value in labels.items() if (name, str(value)) not in only_shown}
     return new if own == labels else _with_labels(new, own)
 
 
 def _labels(obj: Obj) -> Obj:
-    """No schema has checked the object yet."""
+    """Returns the template's labels. It assumes no shape, because no schema has checked the object yet."""
     for name in ("spec", "template", "metadata", "labels"):
         obj = obj[name] if isinstance(obj.get(name), dict) else {}
     return obj

@@ -20,57 +20,61 @@ _STORED_AS = {kind.resource.kind: kind.stored for kind in KINDS if kind.anchored
 
 def changed_notes(new: Obj, live: Obj | None, store: ObjectStore) -> ObjectNotes | None:
     """Returns the notes of ``new`` with the owners that exist now; None if they stay as they are. Raises ManifestInvalid."""
-    for field, item, words in (("finalizers", str, "names"), ("ownerReferences", dict, "objects")):
-        listed = new["metadata"].get(field) or []
-        is_stored = live is not None and listed == live["metadata"].get(field)
-        if not is_stored and not (isinstance(listed, list) and all(isinstance(one, item) for one in listed)):
-            raise ManifestInvalid([FieldError(f"metadata.{field}", f"must be a list of {words}")])
+    for field, item, noun in (("finalizers", str, "names"), ("ownerReferences", dict, "objects")):
+        entries = new["metadata"].get(field) or []
+        is_stored = live is not None and entries == live["metadata"].get(field)
+        if not is_stored and not (isinstance(entries, list) and all(isinstance(entry, item) for entry in entries)):
+            raise ManifestInvalid([FieldError(f"metadata.{field}", f"must be a list of {noun}")])
     notes = notes_of(new)
     if notes == (notes_of(live) if live else ObjectNotes()):
         return None
     if live and live["metadata"].get("deletionTimestamp") and set(client_finalizers(notes.finalizers)) - set(finalizers_of(live)):
         raise ManifestInvalid([FieldError("metadata.finalizers", "none can be added while the object is being deleted")])
-    found = {uid_in(one): _owner(one, new["metadata"].get("namespace", ""), store) for one in notes.references}
-    return replace(notes, owners={uid: owner for uid, owner in found.items() if owner} | notes.owners)
+    owners_by_uid = {
+        uid_in(reference): _owner(reference, new["metadata"].get("namespace", ""), store) for reference in notes.references
+    }
+    return replace(notes, owners={uid: owner for uid, owner in owners_by_uid.items() if owner} | notes.owners)
 
 
 def _owner(reference: Obj, namespace: str, store: ObjectStore) -> Owner | None:
     """A ReplicaSet and a workload's Pod have their uids only on this node, so their Workload stands for them."""
     kind, name, uid = str(reference.get("kind")), str(reference.get("name")), uid_in(reference)
     name = workload_name(name) if kind == "Pod" else name
-    found = store.find(_STORED_AS.get(kind, ""), namespace, name) if namespace else None
-    if found is None or found["metadata"]["uid"] != uid:
+    owner = store.find(_STORED_AS.get(kind, ""), namespace, name) if namespace else None
+    if owner is None or owner["metadata"]["uid"] != uid:
         part = store.find("Revision" if kind == "ReplicaSet" else "Instance", namespace, name)
         part = part or pod_names.called(store, namespace, name)
         if part is None or identity(part) != uid:
             return None
-        found = store.find(
+        owner = store.find(
             "Workload",
             namespace,
             part["spec"]["workload"] if part["kind"] == "Instance" else part["metadata"]["labels"][LABEL_WORKLOAD],
         )
-    if found is None:
+    if owner is None:
         return None
-    metadata = found["metadata"]
-    return Owner(found["kind"], metadata["name"], metadata["uid"], metadata.get("generation", 0))
+    metadata = owner["metadata"]
+    return Owner(owner["kind"], metadata["name"], metadata["uid"], metadata.get("generation", 0))
 
 
 def merged(anchored: Obj, wanted: Obj, before: Obj | None, store: ObjectStore) -> Obj:
-    """Returns what was anchored, with the metadata as it is now and the changes to it that the request asked for.
+    """Returns the object that was written to the chain, with the current metadata and the request's changes to that.
 
-    What the node itself annotates belongs to what was anchored: to its generation or a newer one. Newer notes stay.
+    The node's own annotations are those of the written generation, or of a newer one. Notes that are newer than the request stay.
     """
     metadata, old = anchored["metadata"], before["metadata"] if before else {}
     current = store.find(anchored["kind"], metadata.get("namespace", ""), metadata["name"])
-    base, now = anchored, metadata
+    base, newest = anchored, metadata
     if current is not None and current["metadata"].get("uid") == metadata.get("uid"):
-        now = current["metadata"]
-        newer = now.get("generation", 0) >= metadata.get("generation", 0)
+        newest = current["metadata"]
+        newer = newest.get("generation", 0) >= metadata.get("generation", 0)
         base = current if newer else anchored | {key: current[key] for key in ("status",) if key in current}
-    changed = patches.merge(_only(_WRITTEN, now), patches.difference(_only(_WRITTEN, old), _only(_WRITTEN, wanted["metadata"])))
+    changed = patches.merge(
+        _only(_WRITTEN, newest), patches.difference(_only(_WRITTEN, old), _only(_WRITTEN, wanted["metadata"]))
+    )
     own = base["metadata"].get("annotations") or {}
-    if shown_digest(now) not in (shown_digest(old), shown_digest(metadata)):
-        changed = _only(("managedFields",), changed) | _only(FIELDS, now)
+    if shown_digest(newest) not in (shown_digest(old), shown_digest(metadata)):
+        changed = _only(("managedFields",), changed) | _only(FIELDS, newest)
     elif shown_digest(metadata) != shown_digest(old):
         changed = _only(("managedFields",), changed) | _only(FIELDS, wanted["metadata"])
         own = own | {SHOWN_NOTES: metadata["annotations"][SHOWN_NOTES]}

@@ -1,8 +1,8 @@
 """OpenAPI documents are made from the JSON Schemas of the kinds: `kubectl explain` and field validation read them.
 
-OpenAPI 3.0 knows less than JSON Schema 2020-12: ``const`` becomes ``enum``, a list of types its first one (or
-Kubernetes' int-or-string). OpenAPI v2 is an empty protobuf document: with it old kubectl skips its own validation, and the
-server's counts.
+OpenAPI 3.0 knows less than JSON Schema 2020-12: ``const`` becomes ``enum``, a list of types its first one (or Kubernetes'
+int-or-string). OpenAPI v2 is an empty protobuf document: with it old kubectl skips its own validation, and leaves it to the
+server.
 """
 
 import hashlib
@@ -46,7 +46,9 @@ _KEPT = (
 )
 _STRATEGIC = {"content": {"application/strategic-merge-patch+json": {"schema": {"type": "object"}}}}
 """With this body for patches, `kubectl apply` compares a PodDisruptionBudget by the served schema.
-By its own types it sends the selector each time, and says "configured"."""
+
+By its own types it sends the selector each time, and says "configured".
+"""
 
 _OPTIONS = ("dryRun", "fieldManager", "fieldValidation")
 
@@ -62,13 +64,13 @@ def documents(schemas: Mapping[str, Obj], kinds: tuple[Kind, ...] = KINDS) -> di
     versions: dict[str, list[Kind]] = {}
     for kind in kinds:
         versions.setdefault(kind.resource.prefix, []).append(kind)
-    found = {prefix[1:]: msgspec.json.encode(_document(members, schemas)) for prefix, members in versions.items()}
+    by_path = {prefix[1:]: msgspec.json.encode(_document(members, schemas)) for prefix, members in versions.items()}
     index = {
         path: {"serverRelativeURL": f"/openapi/v3/{path}?hash={hashlib.sha256(text).hexdigest()[:32].upper()}"}
-        for path, text in found.items()
+        for path, text in by_path.items()
     }
-    found[""] = msgspec.json.encode({"paths": index})
-    return found
+    by_path[""] = msgspec.json.encode({"paths": index})
+    return by_path
 
 
 def _document(kinds: list[Kind], schemas: Mapping[str, Obj]) -> Obj:
@@ -134,14 +136,14 @@ def _paths(kind: Kind) -> Obj:
 
     if kind.view and kind != POD:
         return {base: {"get": operation("list")}, base + "/{name}": {"get": operation("get")}}
-    one = {method: operation(method) for method in ("get", "put", "patch", "delete")}
+    object_methods = {method: operation(method) for method in ("get", "put", "patch", "delete")}
     if resource == POD_DISRUPTION_BUDGETS:
-        one["patch"]["requestBody"] = _STRATEGIC
-    return {base: {"get": operation("list"), "post": operation("post")}, base + "/{name}": one}
+        object_methods["patch"]["requestBody"] = _STRATEGIC
+    return {base: {"get": operation("list"), "post": operation("post")}, base + "/{name}": object_methods}
 
 
 def _convert(schema: Any, depth: int) -> Obj:
-    """A JSON Schema in the words of OpenAPI 3.0."""
+    """Translates a JSON Schema into OpenAPI 3.0."""
     if not isinstance(schema, dict) or depth > NESTING_MAX:
         return {"x-kubernetes-preserve-unknown-fields": True}
     converted: Obj = {key: schema[key] for key in _KEPT if key in schema}

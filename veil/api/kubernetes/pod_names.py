@@ -13,12 +13,16 @@ def called(store: ObjectStore, namespace: str, name: str, kind: str = "Instance"
     """Returns the newest Instance, or guest, whose programs know themselves by ``name``."""
     workload, replica = store.find("Workload", namespace, name), "0"
     if workload is None or not is_bare(workload["spec"]):
-        before, _, replica = name.rpartition("-")
-        workload = store.find("Workload", namespace, before)
+        workload_name, _, replica = name.rpartition("-")
+        workload = store.find("Workload", namespace, workload_name)
         if workload is None or not workload["spec"].get("ordered") or not replica.isdecimal():
             return None
-    mine = store.grouped(kind, _replica_of).of((namespace, workload["metadata"]["name"], int(replica)))
-    return max((one for one in mine if not is_left(store, one)), key=lambda one: int(one["spec"]["generation"]), default=None)
+    instances = store.grouped(kind, _replica_of).of((namespace, workload["metadata"]["name"], int(replica)))
+    return max(
+        (instance for instance in instances if not is_left(store, instance)),
+        key=lambda instance: int(instance["spec"]["generation"]),
+        default=None,
+    )
 
 
 def is_left(store: ObjectStore, instance: Obj) -> bool:
@@ -42,5 +46,7 @@ def possible(instance: Obj) -> tuple[str, str]:
 def others(store: ObjectStore, instance: Obj) -> list[str]:
     """Returns the names by which :func:`called` finds ``instance``."""
     metadata = metadata_of(instance)
-    found = {name: called(store, metadata["namespace"], name) for name in possible(instance)}
-    return [name for name, one in found.items() if one is not None and one["metadata"]["name"] == metadata["name"]]
+    by_name = {name: called(store, metadata["namespace"], name) for name in possible(instance)}
+    return [
+        name for name, candidate in by_name.items() if candidate is not None and candidate["metadata"]["name"] == metadata["name"]
+    ]

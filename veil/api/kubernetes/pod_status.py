@@ -1,4 +1,4 @@
-"""Words an Instance's status as a kubelet words a Pod's. Veil's own reasons go into the messages. Pure.
+"""Translates an Instance's status into a Pod's, as a kubelet would report it. Veil's own reasons go into the messages. Pure.
 
 The Instance's status comes first, and its node's report of the containers a moment later. Until then, and where none comes, each
 container shows what the Instance's status implies. Fields named ``veil…`` feed the printed columns.
@@ -27,7 +27,10 @@ _WAITING = {
     "ImagePullBackOff": "ImagePullBackOff",
     "ContainerError": "RunContainerError",
 }
-"""Programs give up on these reasons of Kubernetes. With any other, a container is still being created."""
+"""Maps Veil's reasons to those of Kubernetes on which programs give up.
+
+With any other reason, a container is still being created.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,20 +42,20 @@ class PodStatus:
     status: Obj
 
     def shown(self) -> Obj:
-        inits = [self._container(one, is_init=True) for one in self._inits]
-        mains = [self._container(one, is_init=False) for one in self.spec["containers"]]
-        lasting = mains + [one for one, init in zip(inits, self._inits, strict=True) if is_sidecar(init)]
-        address = next((one["address"] for one in self.status.get("containers", ()) if "address" in one), "")
-        placed = {"containerStatuses": mains, "initContainerStatuses": inits, "startTime": self._start_time}
-        placed |= {"podIP": address, "podIPs": address and [{"ip": address}]}
-        placed[ephemeral.STATUSES] = list(map(self._ephemeral, self.spec.get(ephemeral.FIELD, ())))
+        inits = [self._container(container, is_init=True) for container in self._inits]
+        mains = [self._container(container, is_init=False) for container in self.spec["containers"]]
+        lasting = mains + [status for status, init in zip(inits, self._inits, strict=True) if is_sidecar(init)]
+        address = next((report["address"] for report in self.status.get("containers", ()) if "address" in report), "")
+        once_placed = {"containerStatuses": mains, "initContainerStatuses": inits, "startTime": self._start_time}
+        once_placed |= {"podIP": address, "podIPs": address and [{"ip": address}]}
+        once_placed[ephemeral.STATUSES] = list(map(self._ephemeral, self.spec.get(ephemeral.FIELD, ())))
         return {
             "phase": "Running" if self._is_between_runs else _PHASES.get(self._phase, "Unknown"),
             "reason": self._reason,
             "message": self.status.get("message", ""),
             "conditions": list(self._conditions()),
-            **{name: value for name, value in placed.items() if value and self._is_placed},
-            "veilReady": f"{sum(one['ready'] for one in lasting)}/{len(lasting)}",
+            **{name: value for name, value in once_placed.items() if value and self._is_placed},
+            "veilReady": f"{sum(status['ready'] for status in lasting)}/{len(lasting)}",
             "veilStatus": self._column(),
             "veilRestarts": self.status.get("restarts", 0),
         }
@@ -83,56 +86,72 @@ class PodStatus:
 
     @property
     def _incomplete(self) -> list[str]:
-        return [one["name"] for one in self._inits if not self._has_done_its_part(one)]
+        return [init["name"] for init in self._inits if not self._is_init_done(init)]
 
     @property
     def _is_between_runs(self) -> bool:
-        """In Kubernetes a Pod does not become Pending again when a container waits for its restart."""
-        has_run = any("lastState" in self._report(one) for one in self.spec["containers"])
+        """True while a container waits for its restart. In Kubernetes a Pod does not become Pending again then."""
+        has_run = any("lastState" in self._report(container) for container in self.spec["containers"])
         return self._phase == "Creating" and (has_run or (self._is_initialised and self._reason in _BETWEEN_RUNS))
 
     @property
     def _start_time(self) -> str:
-        """A node that first hears of a running replica knows of its placement only from then on."""
-        runs = [run for one in self.status.get("containers", ()) for run in one.get("state", {}).values()]
-        return min(filter(None, (self._since("Placed"), *(one.get("startedAt") for one in (self.status, *runs)))), default="")
+        """Returns the earliest known time of the placement or of a start.
+
+        A node that first hears of a replica when it runs already knows of its placement only from then on.
+        """
+        runs = [run for report in self.status.get("containers", ()) for run in report.get("state", {}).values()]
+        return min(
+            filter(None, (self._since("Placed"), *(record.get("startedAt") for record in (self.status, *runs)))), default=""
+        )
 
     def _report(self, container: Obj) -> Obj:
-        return next((one for one in self.status.get("containers", ()) if one["name"] == container["name"]), {})
+        return next((report for report in self.status.get("containers", ()) if report["name"] == container["name"]), {})
 
-    def _has_done_its_part(self, init: Obj) -> bool:
+    def _is_init_done(self, init: Obj) -> bool:
         state = self._report(init).get("state", {})
         return bool(state) if is_sidecar(init) else state.get("terminated", {}).get("exitCode") == 0
 
     def _since(self, kind: str) -> str:
-        return next((one.get("lastTransitionTime", "") for one in self.status.get("conditions") or () if one["type"] == kind), "")
+        return next(
+            (
+                condition.get("lastTransitionTime", "")
+                for condition in self.status.get("conditions") or ()
+                if condition["type"] == kind
+            ),
+            "",
+        )
 
     def _conditions(self) -> Iterator[Obj]:
-        """Veil's own come last: programs judge by the first that is false and has a message."""
+        """Yields the Pod's conditions. Veil's own come last: programs judge by the first that is false and has a message."""
         ready = bool(self.status.get("ready"))
         unready = {"Succeeded": "PodCompleted", "Failed": "PodFailed"}.get(self._phase, "ContainersNotReady")
         if self._is_placed or self._reason not in _BEING_PLACED:
             yield self._condition("PodScheduled", "Unschedulable", holds=self._is_placed, like="Placed")
         if self._is_placed:
-            said = (
+            detail = (
                 {} if self._is_initialised else {"message": f"containers with incomplete status: [{' '.join(self._incomplete)}]"}
             )
-            yield self._condition("Initialized", "ContainersNotInitialized", holds=self._is_initialised, like="Placed") | said
+            yield self._condition("Initialized", "ContainersNotInitialized", holds=self._is_initialised, like="Placed") | detail
             yield self._condition("ContainersReady", unready, holds=ready, like="Ready")
         yield self._condition("Ready", unready, holds=ready, like="Ready")
-        yield from (one for one in self.status.get("conditions") or () if one.get("type") != "Ready")
+        yield from (condition for condition in self.status.get("conditions") or () if condition.get("type") != "Ready")
 
     def _condition(self, kind: str, otherwise: str, *, holds: bool, like: str) -> Obj:
-        """It has the time of the Instance's condition ``like``."""
-        said = {"reason": "" if holds else otherwise} | ({} if holds or self._phase == "Succeeded" else {"message": self._words})
-        return {"type": kind, "status": str(holds), **said} | ({"lastTransitionTime": at} if (at := self._since(like)) else {})
+        """Returns a condition with the time of the Instance's condition ``like``. ``otherwise`` is its reason if it is false."""
+        detail = {"reason": "" if holds else otherwise} | (
+            {} if holds or self._phase == "Succeeded" else {"message": self._words}
+        )
+        return {"type": kind, "status": str(holds), **detail} | (
+            {"lastTransitionTime": since} if (since := self._since(like)) else {}
+        )
 
     def _container(self, container: Obj, *, is_init: bool) -> Obj:
         report, is_step = self._report(container), is_init and not is_sidecar(container)
         count = int(report.get("restartCount", 0 if is_step and self._is_initialised else self.status.get("restarts")) or 0)
-        state, last = report.get("state") or self._implied(container, is_step=is_step), report.get("lastState", {})
+        state, last = report.get("state") or self._implied_state(container, is_step=is_step), report.get("lastState", {})
         if is_step and self._is_initialised and "terminated" not in state:
-            state = self._implied(container, is_step=True)
+            state = self._implied_state(container, is_step=True)
         runs, is_alone = "running" in state, len(self.spec["containers"]) + sum(map(is_sidecar, self._inits)) == 1
         ready = runs and bool(self.status.get("ready") or (report.get("ready") and not is_alone))
         run_id, last_id = (self._run_id(container, number) for number in (count, count - ("waiting" not in state)))
@@ -151,12 +170,12 @@ class PodStatus:
     def _ephemeral(self, container: Obj) -> Obj:
         implied = self._terminated(137, "Error") if self._phase in ENDED else {"waiting": {"reason": "ContainerCreating"}}
         state, run_id = self._report(container).get("state") or implied, self._run_id(container, 0)
-        shown = {"name": container["name"], "image": container["image"], "imageID": "", "ready": False, "restartCount": 0}
+        fields = {"name": container["name"], "image": container["image"], "imageID": "", "ready": False, "restartCount": 0}
         return (
-            shown | {"state": _with_id(state, run_id), "lastState": {}} | ({} if "waiting" in state else {"containerID": run_id})
+            fields | {"state": _with_id(state, run_id), "lastState": {}} | ({} if "waiting" in state else {"containerID": run_id})
         )
 
-    def _implied(self, container: Obj, *, is_step: bool) -> Obj:
+    def _implied_state(self, container: Obj, *, is_step: bool) -> Obj:
         if is_step and self._is_initialised:
             return self._terminated(0, "Completed")
         if self._phase in ("Running", "Terminating"):
@@ -169,19 +188,19 @@ class PodStatus:
         return {"waiting": {"reason": _WAITING.get(self._reason, usual) if has_its_turn else usual, "message": self._words}}
 
     def _terminated(self, code: int, reason: str) -> Obj:
-        """The run lay between these times."""
+        """Returns the state of a container that has ended. Its times are bounds: the run lay between them."""
         times = {"startedAt": self._start_time, "finishedAt": self.status.get("observedAt")}
-        return {"terminated": {"exitCode": code, "reason": reason} | {name: at for name, at in times.items() if at}}
+        return {"terminated": {"exitCode": code, "reason": reason} | {name: time for name, time in times.items() if time}}
 
     def _run_id(self, container: Obj, number: int) -> str:
-        """Differs for each run of a container, and says nothing of its node."""
+        """Returns a container ID that differs for each run, and reveals nothing of the node."""
         return "veil://" + hashlib.sha256(f"{self.uid}/{container['name']}/{number}".encode()).hexdigest()
 
     def _column(self) -> str:
         """Returns what `kubectl get pods` prints as the status."""
         if self._phase in ("Running", "Succeeded", "Terminating"):
             return self._phase
-        ends = (one.get("state", {}).get("terminated", {}).get("reason") for one in self.status.get("containers", ()))
+        ends = (report.get("state", {}).get("terminated", {}).get("reason") for report in self.status.get("containers", ()))
         return OOM_KILLED if self._phase == "Failed" and OOM_KILLED in ends else self._reason or self._phase
 
 

@@ -25,12 +25,12 @@ def pod(instance: Obj, workload: Obj | None, revision: Obj | None = None, hosted
     ``hosted`` has the containers of a guest, for lack of a template.
     """
     is_older = revision and workload and desired_of(workload).generation != revision["spec"]["revision"]
-    ran = revision["spec"]["workload"] if revision and is_older else workload or {}
-    template: Obj = (ran.get("spec") or {}).get("template") or {}
+    running_workload = revision["spec"]["workload"] if revision and is_older else workload or {}
+    template: Obj = (running_workload.get("spec") or {}).get("template") or {}
     status: Obj = instance.get("status") or {}
-    written = _written(ran) if template else hosted or {}
-    spec = written | {
-        "containers": written.get("containers") or [{"name": "main", "image": ""}],
+    pod_fields = _written(running_workload) if template else hosted or {}
+    spec = pod_fields | {
+        "containers": pod_fields.get("containers") or [{"name": "main", "image": ""}],
         "nodeName": status.get("node", ""),
         "restartPolicy": template.get("restartPolicy", "Always"),
         "volumes": [_volume(item, instance) for item in template.get("volumes") or []],
@@ -38,21 +38,23 @@ def pod(instance: Obj, workload: Obj | None, revision: Obj | None = None, hosted
     }
     if template and (added := ephemeral_of(instance, template)):
         spec[ephemeral.FIELD] = added
-    metadata = _metadata(instance, template) | (_owners(ran, revision) if template else {})
+    metadata = _metadata(instance, template) | (_owners(running_workload, revision) if template else {})
     metadata["labels"] = (uid_labels(workload) if workload else {}) | metadata["labels"]
     if (template.get(POD_RULES) or {}).get("indexed"):
         number = instance["spec"]["replica"]
         metadata["annotations"] = (metadata.get("annotations") or {}) | {JOB_INDEX: str(number)}
         spec["hostname"] = host_name(f"{instance['spec']['workload']}-{number}")
-    shown = PodStatus(metadata["uid"], spec, status).shown()
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec, "status": shown}
+    pod_status = PodStatus(metadata["uid"], spec, status).shown()
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec, "status": pod_status}
 
 
 def identity(instance: Obj) -> str:
-    """Returns the uid of the Instance's pod, which changes each time that the Instance has begun anew."""
+    """Returns the uid of the Instance's pod, which changes each time that a user restarts the Instance."""
     metadata = metadata_of(instance)
-    begun = (metadata.get("annotations") or {}).get(BEGUN_ANEW)
-    return str(uuid.uuid5(uuid.NAMESPACE_OID, f"{metadata['uid']}/{begun}")) if begun else str(metadata.get("uid", ""))
+    restarted_at = (metadata.get("annotations") or {}).get(BEGUN_ANEW)
+    return (
+        str(uuid.uuid5(uuid.NAMESPACE_OID, f"{metadata['uid']}/{restarted_at}")) if restarted_at else str(metadata.get("uid", ""))
+    )
 
 
 def has_ended(instance: Obj) -> bool:
@@ -72,17 +74,20 @@ def _written(workload: Obj) -> Obj:
 
 
 def _owners(workload: Obj, revision: Obj | None) -> Obj:
-    """Without its revision a Deployment has no ReplicaSet here, and the Workload remains the owner."""
+    """Returns the pod's owner references.
+
+    Without its revision a Deployment has no ReplicaSet here, and the Workload remains the owner.
+    """
     form = WORKLOAD_FORMS[kind_of(workload)]
     kind, owner = ("ReplicaSet", revision) if form.kind == deployments.KIND else (form.kind, workload)
     if owner is None or kind == "Pod":
         return {}
-    named = {"name": owner["metadata"]["name"], "uid": owner["metadata"].get("uid", "")}
-    return {"ownerReferences": [{"apiVersion": form.api_version, "kind": kind, **named, "controller": True}]}
+    name_and_uid = {"name": owner["metadata"]["name"], "uid": owner["metadata"].get("uid", "")}
+    return {"ownerReferences": [{"apiVersion": form.api_version, "kind": kind, **name_and_uid, "controller": True}]}
 
 
 def _metadata(instance: Obj, template: Obj) -> Obj:
-    """With the template's labels and annotations, by which tools look for pods."""
+    """Returns the pod's metadata, with the template's labels and annotations, by which tools look for pods."""
     metadata = {key: value for key, value in instance["metadata"].items() if key != "managedFields"} | {"uid": identity(instance)}
     marks, written = metadata.get("annotations") or {}, template.get("metadata") or {}
     if WRITTEN in marks:
@@ -105,7 +110,7 @@ def labels_of_pod(instance: Obj, template: Obj) -> dict[str, str]:
 
 
 def _volume(volume: Obj, instance: Obj) -> Obj:
-    """Files are in the template here, and objects of their own in Kubernetes: they are shown under the volume's name."""
+    """Returns a volume in Kubernetes' form. Files inside the template appear as a ConfigMap or Secret of the volume's name."""
     if "claim" in volume:
         claim = claim_name(volume["name"], instance["spec"]["workload"], instance["spec"]["replica"])
         return {"name": volume["name"], "persistentVolumeClaim": {"claimName": claim}}

@@ -1,6 +1,6 @@
 """Decodes the protobuf bodies that kubectl and client-go send into the JSON that they would have sent instead.
 
-Every field is decoded, so the checks of JSON decide what becomes of it. :mod:`veil.manifest.fates.messages` has the numbers,
+Every field is decoded, so the same checks apply to it as to JSON. :mod:`veil.manifest.fates.messages` has the numbers,
 names and types of the fields. Replies are JSON, which these clients accept.
 """
 
@@ -32,7 +32,7 @@ _WRAPPERS: dict[str, _Fields] = {
     "time": {1: MessageField("seconds", "number"), 2: MessageField("nanoseconds", "number")},
     "json": {1: MessageField("raw", "raw")},
 }
-"""Messages that JSON has no object for."""
+"""Describes the messages that have no object of their own in JSON."""
 
 
 @cache
@@ -54,8 +54,8 @@ def decode(data: bytes) -> Obj:
 
 
 def _message(data: bytes, fields: _Fields, path: str) -> Obj:
-    """A field of a later Kubernetes is refused unless it is zero, which is how clients send a field that is not set."""
-    found: Obj = {}
+    """Decodes one message. It refuses a field of a later Kubernetes unless that is zero, as clients send an unset field."""
+    decoded_fields: Obj = {}
     for number, content in _records(data):
         if (field := fields.get(number)) is None:
             if content:
@@ -66,16 +66,16 @@ def _message(data: bytes, fields: _Fields, path: str) -> Obj:
             entry = _message(
                 _bytes(content, where), {1: MessageField("key", "text"), 2: MessageField("value", field.type)}, where
             )
-            found.setdefault(field.name, {})[entry.get("key", "")] = entry.get("value", "")
+            decoded_fields.setdefault(field.name, {})[entry.get("key", "")] = entry.get("value", "")
             continue
         value = _value(content, field.type, where)
         if field.form == "list":
-            found.setdefault(field.name, []).append(value)
+            decoded_fields.setdefault(field.name, []).append(value)
         elif field.form == "inline":
-            found |= value
+            decoded_fields |= value
         elif value is not None and (field.form == "one" or not _is_zero(value, field.type)):
-            found[field.name] = value
-    return found
+            decoded_fields[field.name] = value
+    return decoded_fields
 
 
 def _is_zero(value: Any, kind: str) -> bool:
@@ -122,29 +122,29 @@ def _bytes(content: bytes | int, path: str) -> bytes:
 
 def _records(data: bytes) -> Iterator[tuple[int, bytes | int]]:
     """Yields field numbers and contents. Kubernetes has only signed numbers, and contents with a length."""
-    at = 0
-    while at < len(data):
-        tag, at = _varint(data, at)
+    offset = 0
+    while offset < len(data):
+        tag, offset = _varint(data, offset)
         number, form = tag >> 3, tag & 7
         if form not in (0, 2):
             raise InvalidInput(f"the protobuf body has a field of wire type {form}")
-        value, at = _varint(data, at)
+        value, offset = _varint(data, offset)
         if form == 0:
             yield number, value - (1 << 64) if value >> 63 else value
             continue
-        if value > len(data) - at:
+        if value > len(data) - offset:
             raise InvalidInput("the protobuf body ends early")
-        yield number, data[at : at + value]
-        at += value
+        yield number, data[offset : offset + value]
+        offset += value
 
 
-def _varint(data: bytes, at: int) -> tuple[int, int]:
+def _varint(data: bytes, offset: int) -> tuple[int, int]:
     value = 0
     for shift in range(0, 70, 7):
-        if at >= len(data):
+        if offset >= len(data):
             break
-        byte, at = data[at], at + 1
+        byte, offset = data[offset], offset + 1
         value |= (byte & 0x7F) << shift
         if byte < 0x80:
-            return value % (1 << 64), at
+            return value % (1 << 64), offset
     raise InvalidInput("the protobuf body has a number that does not end")

@@ -26,8 +26,8 @@ def hash_labels(revision: Obj, store: ObjectStore) -> dict[str, str]:
 def replica_set_counts(revision: Obj, store: ObjectStore) -> tuple[int, Obj]:
     """Returns how many pods the ReplicaSet of a Revision wants, and its status.
 
-    Of several with the present template the oldest has the pods, as in Kubernetes. After a rollback Helm looks there. Until the
-    newest template was looked at, the Workload has no counts.
+    If several revisions have the present template, the oldest has the pods, as in Kubernetes: Helm looks there after a rollback.
+    The Workload has no counts until its controller has observed the newest template.
     """
     workload = store.find("Workload", revision["metadata"]["namespace"], revision["metadata"]["labels"][LABEL_WORKLOAD])
     if workload is not None and not _has_template(revision, workload):
@@ -75,15 +75,18 @@ def _name(workload: Obj, generation: int, store: ObjectStore) -> str:
 
 def _original(revision: Obj, store: ObjectStore) -> Obj:
     """Returns the oldest Revision that has the same template."""
-    kept = revisions.of_workload(store, revision["metadata"]["namespace"], revision["metadata"]["labels"][LABEL_WORKLOAD])
-    older = (other for other in kept if other["spec"]["revision"] < revision["spec"]["revision"])
+    history = revisions.of_workload(store, revision["metadata"]["namespace"], revision["metadata"]["labels"][LABEL_WORKLOAD])
+    older = (other for other in history if other["spec"]["revision"] < revision["spec"]["revision"])
     return next((other for other in older if _has_template(other, revision["spec"]["workload"])), revision)
 
 
 def _has_template(revision: Obj, workload: Obj) -> bool:
-    """As clients compare them, who see more than the stored template. Most differ there already."""
+    """True if both have the same template as clients see it, which is more than the stored template.
+
+    The stored ones are compared first, because most differ there already.
+    """
     both = revision["spec"]["workload"], workload
     if both[0]["spec"].get("template") != both[1]["spec"].get("template"):
         return False
-    was, now = (deployments.deployment_of(one)["spec"].get("template") for one in both)
+    was, now = (deployments.deployment_of(version)["spec"].get("template") for version in both)
     return bool(was == now)

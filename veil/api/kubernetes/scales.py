@@ -10,11 +10,11 @@ API_VERSION = "autoscaling/v1"
 def scale_of(workload: Obj) -> Obj:
     """Returns what `kubectl scale` and autoscalers see of ``workload``."""
     metadata, status = workload["metadata"], workload.get("status") or {}
-    shown = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp")
+    metadata_keys = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp")
     return {
         "apiVersion": API_VERSION,
         "kind": "Scale",
-        "metadata": {key: metadata[key] for key in shown if key in metadata},
+        "metadata": {key: metadata[key] for key in metadata_keys if key in metadata},
         "spec": {"replicas": workload["spec"]["replicas"]},
         "status": {"replicas": status.get("readyReplicas", 0), "selector": f"{LABEL_WORKLOAD}={metadata['name']}"},
     }

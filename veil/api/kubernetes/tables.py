@@ -35,11 +35,11 @@ def table(kind: Kind, objects: Sequence[Obj], metadata: Obj, *, now_s: float, in
             }
             for column in columns
         ],
-        "rows": [{"cells": [cell(obj, column, now_s) for column in columns]} | _carried(obj, include) for obj in objects],
+        "rows": [{"cells": [cell(obj, column, now_s) for column in columns]} | _row_object(obj, include) for obj in objects],
     }
 
 
-def _carried(obj: Obj, include: str) -> Obj:
+def _row_object(obj: Obj, include: str) -> Obj:
     if include == "None":
         return {}
     if include == "Object":
@@ -52,16 +52,16 @@ def cell(obj: Obj, column: Column, now_s: float) -> Any:
     """Returns the value of one column, as it is printed."""
     form, _, path = column.path.rpartition(":")
     if form in ("condition", "reason"):
-        found = find_condition(obj, path)
-        return found.get("status", "Unknown") if form == "condition" else found.get("reason", "")
+        condition = find_condition(obj, path)
+        return condition.get("status", "Unknown") if form == "condition" else condition.get("reason", "")
     if form == "label":
         return dig(obj, ["metadata", "labels", path]) or "<none>"
     if form == "lasting" and obj["metadata"].get("deletionTimestamp"):
         return "Terminating"
     if form == "ratio":
-        one, other = (dig(obj, part.split(".")) for part in path.split(","))
+        count, total = (dig(obj, part.split(".")) for part in path.split(","))
         unknown = "?" if obj.get("status") else 0
-        return f"{unknown if one is None else one}/{other or 0}"
+        return f"{unknown if count is None else count}/{total or 0}"
     if form == "took":
         since, until = (dig(obj, part.split(".")) for part in path.split(","))
         return age(str(since), _seconds(str(until), now_s)) if since else ""
@@ -69,14 +69,14 @@ def cell(obj: Obj, column: Column, now_s: float) -> Any:
     if form == "ports":
         return ",".join(map(_port, value or ())) or "<none>"
     if form == "addresses":
-        return ",".join(str(one.get("ip") or one.get("hostname")) for one in value or ()) or "<none>"
+        return ",".join(str(ingress.get("ip") or ingress.get("hostname")) for ingress in value or ()) or "<none>"
     if form == "subsets":
-        return ",".join(_reached(value or ())) or "<none>"
+        return ",".join(_ready_addresses(value or ())) or "<none>"
     if form == "endpoints":
-        return ",".join(address for one in value or () for address in one["addresses"]) or "<none>"
+        return ",".join(address for endpoint in value or () for address in endpoint["addresses"]) or "<none>"
     if form == "hosts":
-        if named := dig(obj, ["spec", "hostnames"]) or dig(obj, ["spec", "route", "hostnames"]):  # of an HTTPRoute
-            return ",".join(map(str, named))
+        if hostnames := dig(obj, ["spec", "hostnames"]) or dig(obj, ["spec", "route", "hostnames"]):  # of an HTTPRoute
+            return ",".join(map(str, hostnames))
         return ",".join(dict.fromkeys(str(rule.get("host", "*")) for rule in value or [{}]))
     if form == "reference":
         return f"{dig(value, ['kind'])}/{dig(value, ['name'])}" if value else "<withheld>"
@@ -99,15 +99,15 @@ def cell(obj: Obj, column: Column, now_s: float) -> Any:
     return value
 
 
-def _reached(subsets: Iterable[Obj]) -> Iterator[str]:
-    """Address and port of each ready pod."""
+def _ready_addresses(subsets: Iterable[Obj]) -> Iterator[str]:
+    """Yields the address and port of each ready pod."""
     for subset in subsets:
-        for one in subset.get("addresses", ()):
-            yield from (f"{one['ip']}:{port['port']}" for port in subset["ports"] or [{"port": "*"}])
+        for address in subset.get("addresses", ()):
+            yield from (f"{address['ip']}:{port['port']}" for port in subset["ports"] or [{"port": "*"}])
 
 
 def _port(port: Obj) -> str:
-    """As kubectl prints it."""
+    """Returns a Service's port as kubectl prints it."""
     outside = f":{port['nodePort']}" if "nodePort" in port else ""
     return f"{port['port']}{outside}/{port.get('protocol', 'TCP')}"
 
@@ -118,7 +118,7 @@ def shorten(text: str) -> str:
 
 
 def _seconds(timestamp: str, otherwise: float) -> float:
-    """Unix seconds; ``otherwise`` for what is no time."""
+    """Returns a timestamp in Unix seconds, or ``otherwise`` if it is invalid."""
     try:
         return datetime.fromisoformat(timestamp).astimezone(UTC).timestamp()
     except ValueError:

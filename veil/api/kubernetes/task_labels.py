@@ -1,4 +1,4 @@
-"""Programs look for one task among thousands by its labels. These are judged without making a Pod of each."""
+"""Programs look for one task among thousands by its labels. This filter checks them without making a Pod of each."""
 
 from veil.api.kubernetes.job_labels import uid_labels
 from veil.kube_rules.selectors import Match, by_labels

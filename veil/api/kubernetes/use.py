@@ -1,7 +1,7 @@
 """The API shows what Instances use in the form of Kubernetes' metrics API: `veil top` and `kubectl top pods` read it.
 
 https://github.com/kubernetes/metrics: PodMetrics of ``metrics.k8s.io/v1beta1``. There are no NodeMetrics: what a node has in use
-is nobody else's business.
+is confidential.
 """
 
 from collections.abc import Mapping, Sequence
@@ -45,16 +45,16 @@ def documents(groups: Obj) -> dict[str, Obj]:
 async def pod_metrics(source: UseSource, instances: Sequence[Obj], *, name: str, now_s: float) -> Obj:
     """Returns a PodMetricsList, or with ``name`` one PodMetrics. Raises NotFound for one that does not run."""
     used = await source.used(instances)
-    found = [_metrics(one, use, now_s) for one in instances if (use := used.get(_key(one)))]
+    items = [_metrics(instance, use, now_s) for instance in instances if (use := used.get(_key(instance)))]
     if not name:
-        return {"kind": "PodMetricsList", "apiVersion": f"{GROUP}/{VERSION}", "metadata": {}, "items": found}
-    if not found:
+        return {"kind": "PodMetricsList", "apiVersion": f"{GROUP}/{VERSION}", "metadata": {}, "items": items}
+    if not items:
         raise NotFound.of_object(f"podmetrics.{GROUP}", name, hint=f"does it run? see `veil why {name}`")
-    return found[0]
+    return items[0]
 
 
 def _metrics(instance: Obj, use: InstanceUse, now_s: float) -> Obj:
-    """``usage`` of the whole, which Kubernetes does not have, is its disk: volumes belong to no container."""
+    """Returns one PodMetrics. It adds a ``usage`` of the whole pod for its disk, because volumes belong to no container."""
     metadata, now = metadata_of(instance), rfc3339(now_s)
     labels = {"labels": metadata["labels"]} if metadata.get("labels") else {}
     disk = {"usage": {"storage": _ki(use.disk_bytes)}} if use.disk_bytes is not None else {}
@@ -65,7 +65,8 @@ def _metrics(instance: Obj, use: InstanceUse, now_s: float) -> Obj:
         "timestamp": now,
         "window": WINDOW,
         "containers": [
-            {"name": one.name, "usage": {"cpu": f"{one.cpu_milli}m", "memory": _ki(one.memory_bytes)}} for one in use.containers
+            {"name": container.name, "usage": {"cpu": f"{container.cpu_milli}m", "memory": _ki(container.memory_bytes)}}
+            for container in use.containers
         ],
         **disk,
     }

@@ -61,18 +61,20 @@ def served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
 def _served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
     whole, obj = obj, as_permitted(caller, as_seen(caller, obj))
     if kind == POD:
-        of = store.find("Workload", obj["metadata"]["namespace"], str(obj["spec"].get("workload", "")))
-        kept = revisions.of_instance(store, obj)
-        of, revision = (one and as_permitted(caller, one) for one in (of, kept))
+        workload = store.find("Workload", obj["metadata"]["namespace"], str(obj["spec"].get("workload", "")))
+        stored_revision = revisions.of_instance(store, obj)
+        workload, revision = (source and as_permitted(caller, source) for source in (workload, stored_revision))
         guest = WithGuests(store, caller.sees_guests).guest(obj["metadata"]["namespace"], obj["metadata"]["name"])
-        shown = pod(obj, of, revision, guest and guest["pod"])
-        shown["metadata"]["labels"] = (hash_labels(kept, store) if kept else {}) | shown["metadata"]["labels"]
-        if of is not None and bare_pods.holds(of) and of["metadata"]["name"] in pod_names.others(store, obj):
-            shown = bare_pods.running(of, shown)
-        elif of is None and is_of_once(obj):  # a resumed watch reports the deletion; the containers' kinds went with the template
-            shown["metadata"] |= {"name": obj["spec"]["workload"], "uid": obj["metadata"]["annotations"][SINGLE_POD]}
-            shown["status"].pop("containerStatuses", None)
-        return with_defaults(shown)
+        view = pod(obj, workload, revision, guest and guest["pod"])
+        view["metadata"]["labels"] = (hash_labels(stored_revision, store) if stored_revision else {}) | view["metadata"]["labels"]
+        if workload is not None and bare_pods.holds(workload) and workload["metadata"]["name"] in pod_names.others(store, obj):
+            view = bare_pods.running(workload, view)
+        elif workload is None and is_of_once(
+            obj
+        ):  # a resumed watch reports the deletion; the containers' kinds went with the template
+            view["metadata"] |= {"name": obj["spec"]["workload"], "uid": obj["metadata"]["annotations"][SINGLE_POD]}
+            view["status"].pop("containerStatuses", None)
+        return with_defaults(view)
     if kind is BARE_POD:
         return _without_instance(obj)
     if kind.resource in (JOBS, DEPLOYMENTS, STATEFULSETS, DAEMONSETS):  # programs read a status as soon as they have created it
@@ -84,19 +86,21 @@ def _served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
     if kind.resource == REPLICASETS:
         return with_defaults(deployments.replica_set(obj, hash_labels(whole, store), *replica_set_counts(whole, store)))
     if kind.resource == CONTROLLERREVISIONS:
-        of = store.find("Workload", obj["metadata"]["namespace"], obj["metadata"]["labels"][LABEL_WORKLOAD])
-        return controller_revisions.controller_revision(obj, of and as_permitted(caller, of), hash_labels(whole, store))
+        workload = store.find("Workload", obj["metadata"]["namespace"], obj["metadata"]["labels"][LABEL_WORKLOAD])
+        return controller_revisions.controller_revision(
+            obj, workload and as_permitted(caller, workload), hash_labels(whole, store)
+        )
     if kind.resource in (ENDPOINTS, ENDPOINTSLICES):
         return (endpoints if kind.resource == ENDPOINTS else endpoint_slice)(obj, store)
     if kind.stored == volume_claims.KIND:
-        shown = {**claims.to_kubernetes(obj, store), "apiVersion": kind.resource.api_version}
-        return shown if reads_secrets(caller, obj["metadata"]["namespace"]) else claim_for_guests(shown)
+        view = {**claims.to_kubernetes(obj, store), "apiVersion": kind.resource.api_version}
+        return view if reads_secrets(caller, obj["metadata"]["namespace"]) else claim_for_guests(view)
     if kind.stored == "CronJob":
         obj = {**obj, "status": runs.status(obj, _runs(obj, store))}
     if kind.stored != "Namespace":
         form = form_of(kind.resource.api_version, kind.resource.kind)
-        shown = with_defaults(form.show(obj)) if form else obj if caller.controllers else masked(obj)
-        return with_revision(shown, obj, store) if kind.resource in (DEPLOYMENTS, STATEFULSETS) else shown
+        view = with_defaults(form.show(obj)) if form else obj if caller.controllers else masked(obj)
+        return with_revision(view, obj, store) if kind.resource in (DEPLOYMENTS, STATEFULSETS) else view
     phase = "Terminating" if obj["metadata"].get("deletionTimestamp") else "Active"
     return {**obj, "apiVersion": kind.resource.api_version, "status": {**(obj.get("status") or {}), "phase": phase}}
 
@@ -108,8 +112,8 @@ def _without_instance(workload: Obj) -> Obj:
         phase = column = "Succeeded" if record.reason == ALL_SUCCEEDED else "Failed"
     elif workload["metadata"].get("deletionTimestamp") and not desired_of(workload).replicas:
         phase, column = "Failed", "Terminating"
-    shown = with_defaults(bare_pods.pod_of(workload))
-    return shown | {"status": {"phase": phase, "veilStatus": column, "veilReady": f"0/{len(lasting(shown['spec']))}"}}
+    single_pod = with_defaults(bare_pods.pod_of(workload))
+    return single_pod | {"status": {"phase": phase, "veilStatus": column, "veilReady": f"0/{len(lasting(single_pod['spec']))}"}}
 
 
 def _succeeded(job: Obj, store: ObjectStore) -> Iterator[int]:
@@ -121,10 +125,14 @@ def _succeeded(job: Obj, store: ObjectStore) -> Iterator[int]:
 
 
 def _runs(cronjob: Obj, store: ObjectStore) -> list[Obj]:
-    """The Workloads that it has begun."""
+    """Returns the Workloads that a CronJob has started."""
     metadata = metadata_of(cronjob)
-    of = store.list("Workload", metadata.get("namespace"))
-    return [one for one in of if (one["metadata"].get("labels") or {}).get(runs.LABEL_CRONJOB) == metadata["name"]]
+    workloads = store.list("Workload", metadata.get("namespace"))
+    return [
+        workload
+        for workload in workloads
+        if (workload["metadata"].get("labels") or {}).get(runs.LABEL_CRONJOB) == metadata["name"]
+    ]
 
 
 def stored(kind: Kind, obj: Obj) -> Obj:
@@ -146,7 +154,7 @@ def stored(kind: Kind, obj: Obj) -> Obj:
 
 
 def is_shown(kind: Kind, obj: Obj) -> bool:
-    """True if a stored object is one of ``kind``: several kinds share the Workloads out."""
+    """True if a stored object is one of ``kind``: several kinds are stored as Workloads."""
     if kind is POD:
         return not is_deleted(obj) and not is_pool(obj)
     if kind.resource == REPLICASETS:
@@ -163,15 +171,15 @@ def also_about(event: Obj, store: ObjectStore) -> list[Obj]:
     instance = store.find("Instance", about["namespace"], about["name"]) if about.get("kind") == "Instance" else None
     if instance is None:
         return []
-    pod_of = {**about, "apiVersion": "v1", "kind": "Pod", "uid": identity(instance)}
-    found = [pod_of, *({**pod_of, "name": name} for name in pod_names.others(store, instance))]
+    pod_reference = {**about, "apiVersion": "v1", "kind": "Pod", "uid": identity(instance)}
+    references = [pod_reference, *({**pod_reference, "name": name} for name in pod_names.others(store, instance))]
     owner = store.find("Workload", about["namespace"], instance["spec"]["workload"])
     if owner is not None:
         metadata = metadata_of(owner)
         owners = [kind.resource for kind in KINDS if kind.stored == "Workload" and is_shown(kind, owner)]
-        named = {"namespace": metadata["namespace"], "name": metadata["name"], "uid": metadata["uid"]}
-        found += [{"apiVersion": resource.api_version, "kind": resource.kind, **named} for resource in owners]
-    return [{**event, "involvedObject": one} for one in found]
+        owner_fields = {"namespace": metadata["namespace"], "name": metadata["name"], "uid": metadata["uid"]}
+        references += [{"apiVersion": resource.api_version, "kind": resource.kind, **owner_fields} for resource in owners]
+    return [{**event, "involvedObject": reference} for reference in references]
 
 
 def identity_of(kind: Kind, obj: Obj) -> str:
@@ -185,7 +193,7 @@ def written_as(kind: Kind) -> KubernetesForm | None:
 
 
 def _without_copies(obj: Obj) -> Obj:
-    """Without the credentials in the copy of the manifest that ``kubectl apply`` puts among the annotations."""
+    """Removes the credentials from the copy of the manifest that ``kubectl apply`` puts among the annotations."""
     metadata = obj.get("metadata")
     annotations = metadata.get("annotations") if isinstance(metadata, dict) else None
     if not isinstance(metadata, dict) or not isinstance(annotations, dict) or LAST_APPLIED not in annotations:
@@ -194,5 +202,5 @@ def _without_copies(obj: Obj) -> Obj:
         copy = msgspec.json.decode(str(annotations[LAST_APPLIED]))
     except msgspec.DecodeError:
         copy = None
-    kept = msgspec.json.encode(masked(copy)).decode() if isinstance(copy, dict) else ""
-    return {**obj, "metadata": {**metadata, "annotations": {**annotations, LAST_APPLIED: kept}}}
+    masked_copy = msgspec.json.encode(masked(copy)).decode() if isinstance(copy, dict) else ""
+    return {**obj, "metadata": {**metadata, "annotations": {**annotations, LAST_APPLIED: masked_copy}}}

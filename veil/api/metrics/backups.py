@@ -11,7 +11,7 @@ from veil.store.objects import ObjectStore
 
 
 def backup_metrics(store: ObjectStore, now_s: float) -> Iterator[Metric]:
-    """A claim without any backup ages from the day of its annotation, so that it raises the same alarm."""
+    """Yields the metrics of backups. A claim without a backup ages from its annotation on, so that it raises the same alarm."""
     labels = ["namespace", "claim"]
     age = GaugeMetricFamily("veil_backup_age_seconds", "Age of a claim's newest backup, or else of its rule.", labels=labels)
     period = GaugeMetricFamily("veil_backup_period_seconds", "How often a claim is to be backed up.", labels=labels)

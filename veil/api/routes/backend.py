@@ -24,9 +24,9 @@ class Backend:
     restarts: PodRestarts
     evictions: PodEvictions
     closing: asyncio.Event
-    """Is set when the server closes."""
+    """This event is set when the server closes."""
     reset: watches.Signal = field(default_factory=watches.Signal)
-    """Is fired when ``caller.visible`` admits other objects than before, which ends the watches."""
+    """This signal ends the watches. It fires when ``caller.visible`` admits other objects than before."""
 
     def of(self, request: web.Request) -> "Backend":
         """Returns the backend for the request's user, whose ``closing`` is also set when the user's permission ends."""

@@ -30,7 +30,10 @@ class BackupRoutes:
             router.add_delete(f"{CLAIM_PATH}/{RESTORE}", self._cancel)
 
     def _asked(self, request: web.Request) -> tuple[BackupSource, str, str]:
-        """Raises NotFound for a claim that the caller may not read."""
+        """Returns the source of backups, and the claim's namespace and name.
+
+        Raises NotFound for a claim that the caller may not read.
+        """
         namespace, name, source = request.match_info["namespace"], request.match_info["name"], self._backend.sources.backups
         assert source is not None
         if "dryRun" in request.query:

@@ -1,4 +1,4 @@
-"""This route takes the data of a deleted PersistentVolumeClaim back."""
+"""This route recovers the data of a deleted PersistentVolumeClaim."""
 
 from aiohttp import web
 
@@ -14,7 +14,7 @@ CLAIM_PATH = f"{CLAIM.resource.prefix}/namespaces/{{namespace}}/{CLAIM.resource.
 
 
 class ClaimRoutes:
-    """Answers people and tools. Controllers take nothing back, and guests may not write."""
+    """Answers people and tools. Controllers recover no claims, and guests may not write."""
 
     def __init__(self, backend: Backend) -> None:
         self._backend = backend

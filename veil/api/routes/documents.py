@@ -22,9 +22,9 @@ class DocumentRoutes:
     def __init__(self, backend: Backend) -> None:
         self._backend = backend
         self._sources = sources = backend.sources
-        found = documents()
-        found = found if sources.use is None else {**found, **use.documents(found["/apis"])}
-        self._discovery = {path: msgspec.json.encode(document) for path, document in found.items()}
+        by_path = documents()
+        by_path = by_path if sources.use is None else {**by_path, **use.documents(by_path["/apis"])}
+        self._discovery = {path: msgspec.json.encode(document) for path, document in by_path.items()}
         self._metrics = Metrics(sources.store, sources.lacks, sources.use, sources.pids)
 
     def add_to(self, router: web.UrlDispatcher) -> None:
@@ -41,7 +41,7 @@ class DocumentRoutes:
         router.add_get("/openapi/v3/{path:.*}", self._openapi_v3)
         router.add_post("/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", self._review)
         router.add_post("/apis/authorization.k8s.io/v1/selfsubjectrulesreviews", self._list_rules)
-        router.add_post("/apis/authentication.k8s.io/v1/selfsubjectreviews", self._tell_who)
+        router.add_post("/apis/authentication.k8s.io/v1/selfsubjectreviews", self._who_am_i)
 
     async def _discover(self, request: web.Request) -> web.Response:
         return reply(self._discovery[request.path.rstrip("/")])
@@ -50,7 +50,7 @@ class DocumentRoutes:
         return web.Response(text="ok")
 
     async def _ready(self, request: web.Request) -> web.Response:
-        """As Kubernetes' own: what is missing is said, and `veil doctor` says more to those with a token."""
+        """Lists what the node lacks, as Kubernetes' /readyz does. `veil doctor` says more to users with a token."""
         lacks = self._sources.lacks()
         return web.Response(text="".join(f"[-]{line}\n" for line in lacks) or "ok", status=503 if lacks else 200)
 
@@ -71,7 +71,7 @@ class DocumentRoutes:
     async def _review(self, request: web.Request) -> web.Response:
         return reply(reviews.access(self._backend.of(request).caller, self._sources.authorizer, await object_in(request)), 201)
 
-    async def _tell_who(self, request: web.Request) -> web.Response:
+    async def _who_am_i(self, request: web.Request) -> web.Response:
         return reply(reviews.myself(self._backend.of(request).caller, self._sources.organisation()), 201)
 
     async def _list_rules(self, request: web.Request) -> web.Response:

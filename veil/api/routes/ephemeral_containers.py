@@ -42,7 +42,7 @@ async def answer(request: web.Request, backend: Backend, target: RequestTarget, 
     security = PodSecurity(store, caller, target.namespace)
     security.check_session(instance)
     added = _added(pod, dig(await _wanted(request, pod), ["spec", FIELD]) or [])
-    admitted = [_admitted(container, pod, security, options.validation) for container in added]
+    admitted = [_admit(container, pod, security, options.validation) for container in added]
     for written, (container, _) in () if options.dry_run else zip(added, admitted, strict=True):
         await backend.sources.execs.add_ephemeral(instance, container, user=caller.person)
         if (live := store.find("Instance", target.namespace, instance["metadata"]["name"])) is not None:
@@ -79,13 +79,13 @@ def _added(pod: Obj, wanted: object) -> list[Obj]:
 
 
 def _without_empty(value: Any) -> Any:
-    """Clients differ in the empty fields that they write."""
+    """Returns ``value`` without empty fields, because clients differ in which of them they write."""
     if isinstance(value, dict):
         return {name: rest for name, below in value.items() if (rest := _without_empty(below))}
     return list(map(_without_empty, value)) if isinstance(value, list) else value
 
 
-def _admitted(written: Obj, pod: Obj, security: PodSecurity, validation: Validation) -> tuple[Obj, list[str]]:
+def _admit(written: Obj, pod: Obj, security: PodSecurity, validation: Validation) -> tuple[Obj, list[str]]:
     """Returns the container as its node reads it, and warnings. It is judged as the only container of a new Pod."""
     own = {name: written[name] for name in OWN_FIELDS if written.get(name) is not None}
     for name in (name for name in own if not isinstance(own[name], OWN_FIELDS[name])):

@@ -37,11 +37,15 @@ class FitRoutes:
         def is_abandoned() -> bool:
             return self._backend.of(request).closing.is_set() or request.transport is None or request.transport.is_closing()
 
-        asked = FitRequest(objects=[_within(obj, namespace) for obj in objects], timeout_s=timeout_s, is_abandoned=is_abandoned)
-        for within in {obj["metadata"]["namespace"] for obj in asked.objects if obj["kind"] in fits.ASKED_KINDS}:
-            sources.authorizer.check(user_of(request), action_on(RequestTarget(kind=WORKLOAD, namespace=within), "create"))
-        found = await FitQuestions(sources, sources.trial_terms, asked).review()
-        return reply(found | {"notes": [*left_out, *found["notes"]]})
+        question = FitRequest(
+            objects=[_within(obj, namespace) for obj in objects], timeout_s=timeout_s, is_abandoned=is_abandoned
+        )
+        for workload_namespace in {obj["metadata"]["namespace"] for obj in question.objects if obj["kind"] in fits.ASKED_KINDS}:
+            sources.authorizer.check(
+                user_of(request), action_on(RequestTarget(kind=WORKLOAD, namespace=workload_namespace), "create")
+            )
+        review = await FitQuestions(sources, sources.trial_terms, question).review()
+        return reply(review | {"notes": [*left_out, *review["notes"]]})
 
 
 def _within(obj: Obj, namespace: str) -> Obj:

@@ -60,7 +60,7 @@ class ObjectRoutes:
         return await ObjectRoutes(backend)._resource(request)
 
     async def _resource(self, request: web.Request) -> web.StreamResponse:
-        target = request[TARGET] = self._meant(request, parse_target(request.url.raw_path))
+        target = request[TARGET] = self._resolve_target(request, parse_target(request.url.raw_path))
         if target.kind.refusal and request.method not in ("GET", "DELETE"):  # its body may be protobuf of an unknown type
             raise Rejected(405, "MethodNotAllowed", target.kind.refusal)
         if (answer := await self._subresources.answer(request, target)) is not None:
@@ -85,8 +85,8 @@ class ObjectRoutes:
                 return await self._delete(request, target)
         raise not_allowed()
 
-    def _meant(self, request: web.Request, target: RequestTarget) -> RequestTarget:
-        """Pods are only shown, but for those that nobody owns: people write them."""
+    def _resolve_target(self, request: web.Request, target: RequestTarget) -> RequestTarget:
+        """Directs a write of a pod without an owner to the kind BARE_POD, which people write. All other pods are only a view."""
         target = replace(target, name=workload_name(target.name)) if target.kind == POD else target
         if target.kind != POD or request.method == "GET" or target.subresource:
             return target
@@ -99,7 +99,7 @@ class ObjectRoutes:
         query, objects = request.query, self._verbs.objects_for(self._caller)
         self._columns = objects.columns(target.kind, target.namespace or None)
         if is_true(query.get("watch", "")):
-            show = self._shower(request, target.kind)
+            show = self._watch_renderer(request, target.kind)
             match, concerned = self._verbs.matcher(self._caller, target, query), self._verbs.concerned(target, query)
             identity, held = partial(identity_of, target.kind), self._held_pods(request, target)
             watch = watches.Watch(objects, target.kind, match, show, query, concerned=concerned, identity=identity, held=held)
@@ -119,8 +119,8 @@ class ObjectRoutes:
         if _wants_table(request):
             return reply(self._table(request, target.kind, items, metadata))
         resource = target.kind.resource
-        listed = {"kind": f"{resource.kind}List", "apiVersion": resource.api_version, "metadata": metadata, "items": items}
-        return reply(listed)
+        object_list = {"kind": f"{resource.kind}List", "apiVersion": resource.api_version, "metadata": metadata, "items": items}
+        return reply(object_list)
 
     def _held_pods(self, request: web.Request, target: RequestTarget) -> HeldPods | None:
         if target.kind != POD:
@@ -129,16 +129,18 @@ class ObjectRoutes:
         return HeldPods(store, match, lambda obj: self._rendered(request, POD, served(self._caller, BARE_POD, obj, store)))
 
     async def _delete(self, request: web.Request, target: RequestTarget) -> web.Response:
-        options, asked = options_of(request), await body_of(request)
-        asked = _grace(request.query) | (asked if isinstance(asked, dict) else {})
-        if dry_run := asked.get("dryRun"):
+        options, delete_options = options_of(request), await body_of(request)
+        delete_options = _grace(request.query) | (delete_options if isinstance(delete_options, dict) else {})
+        if dry_run := delete_options.get("dryRun"):
             if dry_run != ["All"]:
                 raise InvalidInput(f'dryRun: {dry_run!r}: the only value is ["All"]')
             options = replace(options, dry_run=True)
-        said = {**request.query, **asked}
-        options = replace(options, orphans=asks_to_orphan(said), foreground=said.get("propagationPolicy") == "Foreground")
+        all_options = {**request.query, **delete_options}
+        options = replace(
+            options, orphans=asks_to_orphan(all_options), foreground=all_options.get("propagationPolicy") == "Foreground"
+        )
         if target.name:
-            last = await self._delete_one(target, options, asked)
+            last = await self._delete_one(target, options, delete_options)
             if target.kind.restarts:
                 return reply(last)
             if is_once(last) and (instance := self._verbs.instance_of(target)) and target.kind == BARE_POD:
@@ -151,17 +153,17 @@ class ObjectRoutes:
             return reply(SUCCESS | {"details": {**target.details, "uid": last["metadata"].get("uid", "")}})
         for obj in self._verbs.select(self._caller, target, request.query):
             metadata = metadata_of(obj)
-            one = RequestTarget(kind=target.kind, namespace=metadata.get("namespace", ""), name=metadata["name"])
-            self._sources.authorizer.check(self._caller.user, action_on(one, "deletecollection"))
-            await self._delete_one(one, options, {**asked, "preconditions": {}})
+            item = RequestTarget(kind=target.kind, namespace=metadata.get("namespace", ""), name=metadata["name"])
+            self._sources.authorizer.check(self._caller.user, action_on(item, "deletecollection"))
+            await self._delete_one(item, options, {**delete_options, "preconditions": {}})
         return reply(SUCCESS)
 
-    async def _delete_one(self, target: RequestTarget, options: Options, asked: Obj) -> Obj:
-        """Gives back the object as it was. A pod begins anew, but for one that nobody owns."""
+    async def _delete_one(self, target: RequestTarget, options: Options, delete_options: Obj) -> Obj:
+        """Deletes one object, and returns it as it was. A pod that has an owner restarts instead."""
         if target.kind == POD:
             target = self._verbs.bare_pod(replace(target, name=workload_name(target.name))) or target
-        preconditions = asked.get("preconditions") or {}
-        if isinstance(grace_s := asked.get("gracePeriodSeconds"), int) and grace_s >= 0:
+        preconditions = delete_options.get("preconditions") or {}
+        if isinstance(grace_s := delete_options.get("gracePeriodSeconds"), int) and grace_s >= 0:
             options = replace(options, grace_s=grace_s)
         if not target.kind.restarts:
             return await self._verbs.delete(self._caller, target, options, preconditions)
@@ -182,7 +184,7 @@ class ObjectRoutes:
             return obj
         return self._table(request, kind, [obj], {"resourceVersion": obj["metadata"].get("resourceVersion", "")})
 
-    def _shower(self, request: web.Request, kind: Kind) -> watches.Show:
+    def _watch_renderer(self, request: web.Request, kind: Kind) -> watches.Show:
         return lambda obj: self._rendered(request, kind, self._verbs.listed(self._caller, kind, obj, request.query))
 
     def _table(self, request: web.Request, kind: Kind, items: list[Obj], metadata: Obj) -> Obj:
@@ -192,7 +194,7 @@ class ObjectRoutes:
 
 
 def _grace(query: Mapping[str, str]) -> Obj:
-    """The query's part of what a DELETE asks for; its body goes before it. Raises InvalidInput."""
+    """Returns the grace period in the query of a DELETE. One in its body overrides that. Raises InvalidInput."""
     text = query.get("gracePeriodSeconds", "")
     if text and not (text.isascii() and text.isdigit() and len(text) < 19):
         raise InvalidInput(f"gracePeriodSeconds: Invalid value: {text!r}")
@@ -200,7 +202,7 @@ def _grace(query: Mapping[str, str]) -> Obj:
 
 
 def _name(body: Obj) -> str:
-    """The name in a new object, for errors about it."""
+    """Returns the name in a new object, for errors about it."""
     metadata = body.get("metadata")
     return str(metadata.get("name", "")) if isinstance(metadata, dict) else ""
 

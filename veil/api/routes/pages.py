@@ -32,7 +32,7 @@ def page_of(items: list[Obj], query: Mapping[str, str], version: str) -> tuple[l
 
 
 def _token(text: str) -> tuple[str, str, str]:
-    """Namespace and name of the last key, and the version. Raises Gone."""
+    """Returns the last key's namespace and name, and the version, from a continue token. Raises Gone."""
     try:
         return msgspec.json.decode(base64.urlsafe_b64decode(text), type=tuple[str, str, str])
     except (binascii.Error, ValueError, msgspec.DecodeError) as error:

@@ -54,11 +54,11 @@ class ReportRoutes:
         return reply(await drafts.respond(self._sources.drafts, body))
 
     async def _used(self, request: web.Request) -> web.Response:
-        """What Instances use; by name or by labels, as Pods are chosen."""
+        """Answers with what Instances use. They are selected by name or by labels, as Pods are."""
         assert self._sources.use is not None
         name = request.match_info.get("name", "")
         target = RequestTarget(kind=INSTANCE, namespace=request.match_info.get("namespace", ""), name=name)
-        if name and (found := self._verbs.instance_of(target)) is not None and metrics_name(found) == name:
-            target = replace(target, name=found["metadata"]["name"])
+        if name and (instance := self._verbs.instance_of(target)) is not None and metrics_name(instance) == name:
+            target = replace(target, name=instance["metadata"]["name"])
         instances = self._verbs.select(self._backend.of(request).caller, target, request.query)
         return reply(await use.pod_metrics(self._sources.use, instances, name=name, now_s=self._sources.clock.now_s()))

@@ -38,7 +38,7 @@ class SignInRoutes:
 
     async def _browser(self, request: web.Request) -> web.Response:
         wish = await message_in(request, sign_in.BrowserWish)
-        _check_way_back(wish.redirect_uri)
+        _check_redirect(wish.redirect_uri)
         return reply(await self._sign_ins.people().offer_page(wish.redirect_uri))
 
     async def _device(self, request: web.Request) -> web.Response:
@@ -47,7 +47,7 @@ class SignInRoutes:
     async def _begin(self, request: web.Request) -> web.Response:
         proof = await message_in(request, sign_in.SignInProof)
         if not proof.device_code:
-            _check_way_back(proof.redirect_uri)
+            _check_redirect(proof.redirect_uri)
         try:
             result = await self._sign_ins.people().begin(proof, request.remote or "")
         except Forbidden as error:
@@ -60,6 +60,6 @@ class SignInRoutes:
         return reply({})
 
 
-def _check_way_back(redirect_uri: str) -> None:
+def _check_redirect(redirect_uri: str) -> None:
     if not _LOOPBACK.fullmatch(redirect_uri):
         raise InvalidInput("redirectUri is not on the loopback", hint="use http://127.0.0.1:PORT/callback")

@@ -51,9 +51,9 @@ class Subresources:
         if target.subresource == "preview":
             return await self._preview(request, target)
         if target.subresource in SPOKEN:
-            return await self._speak(request, target)
+            return await self._open_session(request, target)
         if target.subresource == ephemeral.SUBRESOURCE:
-            return await ephemeral_containers.answer(request, self._backend, target, self._entered(target))
+            return await ephemeral_containers.answer(request, self._backend, target, self._instance_to_enter(target))
         if target.subresource == "drain":
             return self._drain(request, target)
         if target.subresource == "evict":
@@ -83,12 +83,12 @@ class Subresources:
         return await logs.respond(request, pieces, self._backend.closing, lambda: self._caller.visible(instance))
 
     def _instance(self, target: RequestTarget) -> Obj:
-        """The Instance that is meant, by any of its names. Raises NotFound."""
+        """Returns the target's Instance, by any of its names. Raises NotFound."""
         self._verbs.read(self._caller, target)
-        found = self._verbs.instance_of(target)
-        if found is None:
+        instance = self._verbs.instance_of(target)
+        if instance is None:
             raise NotFound(f"{target.name} is on no node yet", hint="`veil why` says what it waits for")
-        return found
+        return instance
 
     def _known_instance(self, target: RequestTarget) -> Obj | None:
         try:
@@ -96,15 +96,15 @@ class Subresources:
         except NotFound:
             return None
 
-    def _entered(self, target: RequestTarget) -> Obj:
+    def _instance_to_enter(self, target: RequestTarget) -> Obj:
         """Returns the Instance into which the caller reaches. Raises Forbidden, NotFound."""
         rights.check_asks(self._caller, target.subresource)
         if guest := self._verbs.guest_of(self._caller, target):
             self._verbs.objects_for(self._caller).refuse_guest("Instance", target.namespace, guest["metadata"]["name"])
         return self._instance(target)
 
-    async def _speak(self, request: web.Request, target: RequestTarget) -> web.StreamResponse:
-        instance, user = self._entered(target), self._caller.person
+    async def _open_session(self, request: web.Request, target: RequestTarget) -> web.StreamResponse:
+        instance, user = self._instance_to_enter(target), self._caller.person
         if target.subresource == "restart":
             if request.method != "POST":
                 raise not_allowed()
@@ -131,7 +131,7 @@ class Subresources:
         return await execs.respond(request, begin, self._backend.closing, lambda: self._caller.visible(instance))
 
     async def _audit(self, request: web.Request, target: RequestTarget) -> web.Response:
-        """By name alone: a placement that is too old to be listed can still be audited."""
+        """Answers without reading the stored Placement, because one that is too old to be listed can still be audited."""
         rights.check_asks(self._caller, target.subresource)
         if request.method != "GET":
             raise not_allowed()
@@ -157,7 +157,7 @@ class Subresources:
         return reply(self._sources.drainer.drain(self._verbs.read(self._caller, target), force=force))
 
     def _evict(self, request: web.Request, target: RequestTarget) -> web.Response:
-        """By name alone: a node also runs what it does not show, and what is deleted."""
+        """Evicts without reading the stored Instance, because a node also runs what it does not show, and what is deleted."""
         rights.check_asks(self._caller, target.subresource)
         if request.method != "POST":
             raise not_allowed()
@@ -166,9 +166,9 @@ class Subresources:
 
     async def _scale(self, request: web.Request, target: RequestTarget) -> web.Response:
         live = self._verbs.read(self._caller, target)
-        shown = scale_of(live)
+        scale = scale_of(live)
         if request.method == "GET":
-            return reply(shown)
+            return reply(scale)
         if live["spec"].get("everyNode"):
             raise Forbidden(f"{target.name} runs one replica on each node", hint="use its nodeSelector to select fewer nodes")
         if is_pool(live):
@@ -179,11 +179,11 @@ class Subresources:
             wanted = await object_in(request)
         else:
             strategic = target.kind.resource.group != GROUP
-            wanted = patched(media_type(request), shown, await body_of(request), strategic=strategic)
+            wanted = patched(media_type(request), scale, await body_of(request), strategic=strategic)
         written = await self._verbs.patch(self._caller, target, MERGE, change_of(wanted), options_of(request))
         return reply(scale_of(written.object))
 
 
 def _is_unplaced(pod: Obj) -> bool:
-    """Programs take a 404 for the end of such a pod."""
+    """True if the pod has no node yet. Programs would mistake a 404 for its log for the end of the pod."""
     return pod["status"]["phase"] == "Pending" and "containerStatuses" not in pod["status"]

@@ -44,15 +44,15 @@ class TokenRoutes:
         return reply({**record.shown(), "token": token}, 201)
 
     async def _list(self, request: web.Request) -> web.Response:
-        return reply({"items": [one.shown() for one in self._revocable(request)]})
+        return reply({"items": [token.shown() for token in self._revocable(request)]})
 
     async def _revoke(self, request: web.Request) -> web.Response:
         _refuse_dry_run(request)
         name = request.match_info["name"]
-        revocable = {one.name: one for one in self._revocable(request)}
+        revocable = {token.name: token for token in self._revocable(request)}
         if (record := revocable.get(name)) is None:
-            meant = " or ".join(one for one in revocable if one.rpartition("-")[0] == name)
-            hint = f"did you mean {meant}? " if meant else did_you_mean(name, revocable)
+            suggestions = " or ".join(full_name for full_name in revocable if full_name.rpartition("-")[0] == name)
+            hint = f"did you mean {suggestions}? " if suggestions else did_you_mean(name, revocable)
             raise NotFound(f"there is no token {name} that you may revoke", hint=f"{hint}`veil token list` shows their names")
         await self._tokens.revoke(record)
         return reply(record.shown())
@@ -61,9 +61,9 @@ class TokenRoutes:
         user, tokens = user_of(request), self._tokens.valid()
         if user is None:
             return tokens
-        places = {one.grant.namespace for one in tokens}
-        allowed = {namespace for namespace in places if self._authorizer.allows(user, _unbinding(namespace))}
-        return [one for one in tokens if user.name in (one.user.name, one.created_by) or one.grant.namespace in allowed]
+        namespaces = {token.grant.namespace for token in tokens}
+        allowed = {namespace for namespace in namespaces if self._authorizer.allows(user, _unbinding(namespace))}
+        return [token for token in tokens if user.name in (token.user.name, token.created_by) or token.grant.namespace in allowed]
 
 
 def _unbinding(namespace: str) -> ApiAction:

@@ -24,12 +24,12 @@ async def attach_with_input(source: ExecSource, instance: Obj, user: str, query:
 async def attach(source: LogSource, instance: Obj, pod: Obj, query: Query, *, reads_log: bool) -> ExecSession:
     """Returns a session that follows the container's log. Raises InvalidInput if the client sends input: the program has none.
 
-    `kubectl run -i` writes ``stdinOnce``, and was warned of that. After a refusal it would not follow, so a caller who
-    ``reads_log`` gets all of it.
+    `kubectl run -i` is the exception: it writes ``stdinOnce``, and has been warned already. After a refusal it would not follow
+    the log, so a caller who ``reads_log`` gets the whole log instead.
     """
     name = query.get("container", "")
-    meant = (one for one in pod["spec"].get("containers", ()) if name in ("", one["name"]))
-    is_awaited = reads_log and any(one.get("stdinOnce") for one in meant)
+    containers = (container for container in pod["spec"].get("containers", ()) if name in ("", container["name"]))
+    is_awaited = reads_log and any(container.get("stdinOnce") for container in containers)
     if is_true(query.get("stdin", "")) and not is_awaited:
         raise InvalidInput("its containers have no standard input", hint="`kubectl exec -it POD -- sh` opens a shell in the pod")
     return AttachSession(source.logs(instance, LogOptions(container=name, follow=True, tail_lines=None if is_awaited else 0)))

@@ -30,7 +30,7 @@ STDIN, STDOUT, STDERR, ERROR, RESIZE, CLOSE = 0, 1, 2, 3, 4, 255
 
 MESSAGE_MAX_BYTES = 4 * EXEC_CHUNK_MAX_BYTES
 OPENING_S = 30.0
-"""Until a client has opened all streams that it has announced."""
+"""How long a client may take to open all streams that it has announced."""
 
 _STREAMS = {"stdin": STDIN, "stdout": STDOUT, "stderr": STDERR, "error": ERROR, "resize": RESIZE}
 
@@ -57,9 +57,9 @@ async def open_channels(request: web.Request) -> StreamChannels:
     """Opens the channels in the way that the client asks for. Raises Rejected, WireInvalid."""
     if spdy_upgrade.is_asked_for(request):
         wanted = {channel for name, channel in _STREAMS.items() if is_true(request.query.get(name, ""))}
-        of_terminal = {RESIZE} if is_true(request.query.get("tty", "")) else set()
+        terminal_channels = {RESIZE} if is_true(request.query.get("tty", "")) else set()
         streams = _Streams(await spdy_upgrade.upgrade(request, PROTOCOLS[-1]))
-        await streams.open({ERROR, *wanted, *of_terminal} - ({STDERR} if of_terminal else set()))
+        await streams.open({ERROR, *wanted, *terminal_channels} - ({STDERR} if terminal_channels else set()))
         return streams
     if request.headers.get("Upgrade", "").lower() != "websocket":
         raise Rejected(400, "BadRequest", "a command needs a WebSocket or SPDY/3.1", hint="use `veil exec` or `kubectl exec`")
@@ -101,7 +101,7 @@ class _Streams:
         self._connection = connection
         self._frames = spdy.Frames()
         self._numbers: dict[int, int] = {}
-        """Of the streams, by channel."""
+        """The number of each channel's stream."""
         self._heard: deque[tuple[int, bytes | None]] = deque()
         self._is_over = False
 

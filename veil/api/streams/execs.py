@@ -1,7 +1,6 @@
-"""The API runs commands in containers, and speaks about them as kubectl does.
+"""The API runs commands in containers, in the protocol that kubectl uses.
 
-The connection is made before the command is begun, so that an error reaches the person as what it is: on the channel for errors,
-as a Status.
+The connection is made before the command starts, so that the user sees the real error: as a Status, on the channel for errors.
 """
 
 import asyncio
@@ -31,7 +30,7 @@ Query = MultiMapping[str]
 async def respond(
     request: web.Request, begin: Callable[[Query], Awaitable[ExecSession]], closing: asyncio.Event, is_visible: Callable[[], bool]
 ) -> web.StreamResponse:
-    """Speaks with what ``begin`` makes of the query until it ends, the client goes, or the server closes. Raises Rejected."""
+    """Relays the session that ``begin`` opens until it ends, the client leaves, or the server closes. Raises Rejected."""
     channels = await open_channels(request)
     try:
         session = await begin(request.query)
@@ -40,7 +39,7 @@ async def respond(
         await channels.close()
         return channels.response
     try:
-        await _speak(channels, session, wants_input=is_true(request.query.get("stdin", "")), closing=closing)
+        await _relay(channels, session, wants_input=is_true(request.query.get("stdin", "")), closing=closing)
         if closing.is_set() and not is_visible():
             raise Forbidden("you no longer have permission for this session")
     except VeilError as error:
@@ -63,25 +62,25 @@ async def run(source: ExecSource, instance: Obj, user: str, query: Query) -> Exe
     return await source.open_exec(instance, container=query.get("container", ""), command=command, tty=tty, user=user)
 
 
-async def _speak(channels: StreamChannels, session: ExecSession, *, wants_input: bool, closing: asyncio.Event) -> None:
+async def _relay(channels: StreamChannels, session: ExecSession, *, wants_input: bool, closing: asyncio.Event) -> None:
     if not wants_input:
         await session.end_input()
-    hearing = asyncio.ensure_future(_hear(channels, session))
-    telling = asyncio.ensure_future(_tell(channels, session))
+    input_task = asyncio.ensure_future(_hear(channels, session))
+    output_task = asyncio.ensure_future(_tell(channels, session))
     ending = asyncio.ensure_future(closing.wait())
-    work = {hearing, telling, ending}
+    work = {input_task, output_task, ending}
     try:
         await asyncio.wait(work, return_when=asyncio.FIRST_COMPLETED)
-        if telling.done():
-            await channels.send(ERROR, _outcome(telling.result()))
-        elif hearing.done():
-            hearing.result()
+        if output_task.done():
+            await channels.send(ERROR, _outcome(output_task.result()))
+        elif input_task.done():
+            input_task.result()
     finally:
         await cancel_and_wait(*work)
 
 
 async def _hear(channels: StreamChannels, session: ExecSession) -> None:
-    """Input, until the client goes. Raises VeilError."""
+    """Passes the client's input to the session until the client leaves. Raises VeilError."""
     async for channel, data in channels.hear():
         if channel == STDIN and data is None:
             await session.end_input()
@@ -102,7 +101,7 @@ async def _resize(session: ExecSession, text: bytes) -> None:
 
 
 async def _tell(channels: StreamChannels, session: ExecSession) -> int:
-    """Output, until the end; the exit code."""
+    """Sends the session's output until it ends, and returns the exit code."""
     while (piece := await session.read()) is not None:
         await channels.send(*piece)
     return await session.wait()

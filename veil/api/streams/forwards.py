@@ -1,8 +1,8 @@
 """The API forwards connections to an Instance's ports, in the two forms that clients speak.
 
-kubectl has one connection for all and speaks SPDY on it, since 1.31 inside of a WebSocket: for each of them a stream of data and
-one for what went wrong. Veil's and other clients have channels, named by each message's first byte: two for each port that the
-query names, data and errors, which both begin with the port's number.
+kubectl speaks SPDY on a single connection, since 1.31 inside a WebSocket. Each forwarded connection has one stream for data and
+one for errors. Veil's and other clients use channels, which each message's first byte names. Each port in the query has two, for
+data and for errors, and both begin with the port's number.
 
 Source: Kubernetes' subprotocols portforward.k8s.io (inside of SPDY/3.1) and v4 and v5.channel.k8s.io.
 """
@@ -31,13 +31,13 @@ CLOSE = 255
 """The channel (of v5) that names another one whose input has ended."""
 
 PORTS_MAX = 100
-"""Of one WebSocket with channels."""
+"""How many ports one WebSocket with channels may forward."""
 
 STREAMS_MAX = 512
-"""Connections of one WebSocket with SPDY at a time."""
+"""How many connections one SPDY client may have at a time."""
 
 WAITING_MAX = 64
-"""Messages for a connection that does not take them: then the others wait, too."""
+"""How many messages are queued for a connection that does not read them. Beyond that, the other connections wait too."""
 
 MESSAGE_MAX_BYTES = 1 << 20
 
@@ -79,14 +79,14 @@ async def _carry(carrying: "_Streams | _Channels", closing: asyncio.Event) -> No
 
 
 def _ports(request: web.Request) -> list[int]:
-    named = [part for value in request.query.getall("ports", []) for part in value.split(",")]
-    if not 0 < len(named) <= PORTS_MAX or not all(one.isdecimal() and 0 < int(one) < 65536 for one in named):
+    texts = [part for value in request.query.getall("ports", []) for part in value.split(",")]
+    if not 0 < len(texts) <= PORTS_MAX or not all(text.isdecimal() and 0 < int(text) < 65536 for text in texts):
         raise InvalidInput("ports: must be 1 to PORTS_MAX=100 port numbers", hint="for example ?ports=80")
-    return [int(one) for one in named]
+    return [int(text) for text in texts]
 
 
-class _Carried:
-    """Carries one connection: what is for the container waits here until it is taken, in order. None is the end."""
+class _Connection:
+    """Carries one connection: data for the container waits in a queue, in which None marks the end."""
 
     def __init__(self, send: Send) -> None:
         self._send = send
@@ -116,7 +116,7 @@ class _Carried:
             await session.close()
 
     def _end(self) -> None:
-        """A task that waits to give something goes on."""
+        """Empties the queue, so that a task that waits in :meth:`give` continues."""
         self._is_over = True
         while not self._given.empty():
             self._given.get_nowait()
@@ -134,7 +134,7 @@ class _Channels:
         self._socket = socket
         self._open_port = open_port
         self._ports = ports
-        self._carried = [_Carried(self._sender(2 * index)) for index in range(len(ports))]
+        self._carried = [_Connection(self._sender(2 * index)) for index in range(len(ports))]
         self._tasks: list[asyncio.Task[None]] = []
 
     def _sender(self, channel: int) -> Send:
@@ -207,8 +207,8 @@ class _Streams:
         self._open_port = open_port
         self._frames = spdy.Frames()
         self._errors: dict[str, int] = {}
-        """Streams for errors that wait for their connection, by request."""
-        self._carried: dict[int, _Carried] = {}
+        """The error streams whose data stream is not open yet, by ``requestid``."""
+        self._carried: dict[int, _Connection] = {}
         self._tasks: dict[int, asyncio.Task[None]] = {}
 
     async def run(self) -> None:
@@ -249,7 +249,7 @@ class _Streams:
         if kind == "error":
             self._errors[request] = frame.stream
         elif kind == "data":
-            carried = self._carried[frame.stream] = _Carried(lambda data: self._send(spdy.data(frame.stream, data)))
+            carried = self._carried[frame.stream] = _Connection(lambda data: self._send(spdy.data(frame.stream, data)))
             task = asyncio.create_task(self._carry(carried, frame.stream, self._errors.pop(request), int(port)))
             self._tasks[frame.stream] = task
             task.add_done_callback(lambda _: self._forget(frame.stream))
@@ -257,14 +257,15 @@ class _Streams:
     def _forget(self, stream: int) -> None:
         del self._tasks[stream], self._carried[stream]
 
-    async def _carry(self, carried: _Carried, stream: int, errors: int, port: int) -> None:
-        said = b""
+    async def _carry(self, carried: _Connection, stream: int, errors: int, port: int) -> None:
+        error_text = b""
         try:
             await carried.run(self._open_port(port))
         except VeilError as error:
-            said = _said(error)
-        await self._send(spdy.data(errors, said, is_last=True) + spdy.data(stream, b"", is_last=True))
+            error_text = _said(error)
+        await self._send(spdy.data(errors, error_text, is_last=True) + spdy.data(stream, b"", is_last=True))
 
 
 def _said(error: VeilError) -> bytes:
+    """Returns the error's text, as it is sent to the client."""
     return f"{error.message} ({error.hint})".encode() if error.hint else error.message.encode()

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from veil.errors import WireInvalid
 
 DATA, SYN_STREAM, SYN_REPLY, RST_STREAM, PING, GOAWAY = 0, 1, 2, 3, 6, 7
-"""Kinds of frames. DATA is none of the control frames' own numbers."""
+"""The kinds of frames. All but DATA are SPDY's numbers of control frames, which leave 0 free."""
 
 FIN = 1
 """The flag of a stream's last frame in one direction."""
@@ -38,8 +38,8 @@ _REST = (
     "Mon, Tue, Wed, Thu, Fri, Sat, Sun, GMTchunked,text/html,image/png,image/jpg,image/gif,application/xml,application/xhtml+xml,"
     "text/plain,text/javascript,publicprivatemax-age=gzip,deflate,sdchcharset=utf-8charset=iso-8859-1,utf-,*,enq=0."
 )
-DICTIONARY = b"".join(struct.pack(">I", len(one)) + one.encode() for one in _PHRASES) + _REST.encode()
-"""What the compression of headers begins with."""
+DICTIONARY = b"".join(struct.pack(">I", len(phrase)) + phrase.encode() for phrase in _PHRASES) + _REST.encode()
+"""The zlib dictionary with which the compression of headers starts."""
 
 
 class SpdyFrame(NamedTuple):
@@ -89,11 +89,11 @@ class Frames:
         block = self._inflate.decompress(packed, HEADERS_MAX_BYTES)
         if self._inflate.unconsumed_tail:
             raise WireInvalid(f"headers over HEADERS_MAX_BYTES={HEADERS_MAX_BYTES}")
-        texts, at = [], 4
+        texts, offset = [], 4
         for _ in range(2 * struct.unpack_from(">I", block)[0]):
-            (size,) = struct.unpack_from(">I", block, at)
-            texts.append(block[at + 4 : at + 4 + size].decode())
-            at += 4 + size
+            (size,) = struct.unpack_from(">I", block, offset)
+            texts.append(block[offset + 4 : offset + 4 + size].decode())
+            offset += 4 + size
         return dict(zip(texts[::2], texts[1::2], strict=True))
 
     def reply(self, stream: int) -> bytes:

@@ -1,6 +1,6 @@
-"""A kubectl that knows no WebSockets (before 1.30; for ports before 1.31) goes on in SPDY/3.1 after an HTTP request.
+"""A kubectl that knows no WebSockets (before 1.30; for ports before 1.31) switches to SPDY/3.1 after an HTTP request.
 
-aiohttp hands over what comes on such a connection as it is, and sends what is written after the headers as it is.
+On such a connection aiohttp passes bytes on unchanged: those that arrive, and those that are written after the headers.
 """
 
 import asyncio
@@ -18,7 +18,7 @@ UPGRADE = "SPDY/3.1"
 PROTOCOL_HEADER = "X-Stream-Protocol-Version"
 READ_MAX_BYTES = 1 << 16
 FAREWELL_S = 2.0
-"""How long the client may take to go once it has been told all."""
+"""How long the client may take to disconnect once everything is sent."""
 
 
 def is_asked_for(request: web.Request) -> bool:
@@ -49,7 +49,7 @@ class Upgraded:
             await self.response.write(data)
 
     async def close(self) -> None:
-        """Waits until the client has read all, and goes: a connection closed with something unread loses what was sent."""
+        """Waits until the client disconnects. Closing a connection with unread data would lose what was sent."""
         with suppress(TimeoutError):
             async with cleanup_timeout(FAREWELL_S):
                 while await self.read():
@@ -58,7 +58,7 @@ class Upgraded:
 
 async def upgrade(request: web.Request, protocol: str) -> Upgraded:
     """Takes the request's connection over. Raises Rejected for a client that does not speak ``protocol``."""
-    offered = [one.strip() for value in request.headers.getall(PROTOCOL_HEADER, []) for one in value.split(",")]
+    offered = [name.strip() for value in request.headers.getall(PROTOCOL_HEADER, []) for name in value.split(",")]
     if protocol not in offered:
         raise Rejected(400, "BadRequest", f"the connection needs {protocol}, not {', '.join(offered) or 'nothing'}")
     reader = asyncio.StreamReader(limit=READ_MAX_BYTES)

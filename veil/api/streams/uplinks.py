@@ -19,7 +19,7 @@ from veil.uplink.sockets import until_one_ends
 async def respond(request: web.Request, source: UplinkSource, instance: Obj, closing: asyncio.Event) -> web.StreamResponse:
     """Passes bytes until either end goes, or the server closes. Raises Rejected.
 
-    A message of text says why there is no uplink, because clients cannot read the body of a refused handshake.
+    A text message says why there is no uplink, because clients cannot read the body of a refused handshake.
     """
     socket = PatientSocket(protocols=(PROTOCOL,), max_msg_size=MESSAGE_MAX_BYTES, compress=False)
     if socket.can_prepare(request).protocol != PROTOCOL:

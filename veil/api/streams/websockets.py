@@ -12,7 +12,7 @@ from aiohttp import web
 from aiohttp.abc import AbstractStreamWriter
 
 PING_PERIOD_S = 20.0
-"""Often enough for proxies that end silent connections."""
+"""How often a client is pinged. That is often enough for proxies that end silent connections."""
 
 UNCONFIRMED_MAX_S = 90.0
 """How long a client's machine may confirm nothing: four pings are lost by then."""
@@ -56,5 +56,5 @@ def unconfirmed_s(transport: asyncio.BaseTransport) -> float:
     connection = transport.get_extra_info("socket")
     if connection is None or connection.family == socket.AF_UNIX:
         return 0.0
-    told = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _LAST_CONFIRMED.stop)
-    return int.from_bytes(told[_LAST_CONFIRMED], "little") / 1000
+    tcp_info = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _LAST_CONFIRMED.stop)
+    return int.from_bytes(tcp_info[_LAST_CONFIRMED], "little") / 1000
