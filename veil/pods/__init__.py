@@ -4,8 +4,8 @@ It does for pods what :mod:`veil.agent` does for containers, behind the Protocol
 objects are the truth, and a node that restarts finds them again by their marks (:mod:`veil.pods.marks`). Kubernetes' own messages
 name and count machines, so they go to the operator alone, and never into a status or an answer to another member.
 
-It is no runtime driver: a driver answers for containers, and a kubelet for whole pods, with their probes and restarts.
+It is not a runtime driver: a driver runs single containers, whereas a kubelet runs whole pods, with their probes and restarts.
 
-One Kubernetes namespace holds all Veil namespaces, because making namespaces is a right outside of one. So names cannot come from
-the cluster's DNS: the gateway answers them, and tells by the port of a Service which name a connection meant.
+One Kubernetes namespace holds all Veil namespaces, because creating namespaces needs a right on the whole cluster. So names
+cannot come from the cluster's DNS: the gateway answers them, and tells by the port of a Service which name a connection meant.
 """

@@ -1,4 +1,4 @@
-"""Checks for the node's conditions that its rights are given and its guard runs."""
+"""Checks that the node has its rights and that its guard runs. The node shows the result in its conditions."""
 
 from veil.errors import Forbidden
 from veil.pods.kinds import DEPLOYMENTS
@@ -7,11 +7,11 @@ from veil.pods.namespace import NamespaceObjects
 from veil.pods.rights import missing_rights
 
 PERIOD_S = 15.0
-"""A look takes two requests. Administrators who have mended something see it this soon."""
+"""How often the check runs, and so how soon administrators see the effect of a repair. One check takes two requests."""
 
 
 async def guard_problem(namespace: NamespaceObjects) -> str:
-    """Returns in words that no guard runs; empty if one does. How many run would hint at how many machines there are."""
+    """Returns a message if no guard runs, or "". It gives no number of guards, which would hint at the number of machines."""
     try:
         guard = await namespace.find(DEPLOYMENTS, GUARD_NAME)
     except Forbidden:
@@ -22,7 +22,7 @@ async def guard_problem(namespace: NamespaceObjects) -> str:
 
 
 class InstallationCheck:
-    """Holds what the last look at the namespace ``name`` found wrong, in words; empty for nothing."""
+    """Holds the problems that the last check of the namespace ``name`` found, as messages. An empty one means no problem."""
 
     def __init__(self, namespace: NamespaceObjects, name: str) -> None:
         self._namespace = namespace
@@ -31,7 +31,7 @@ class InstallationCheck:
         self.guard_problem = ""
 
     async def sync(self) -> None:
-        """Looks again. Raises RuntimeUnavailable, and then keeps what it found before."""
+        """Checks again. Raises RuntimeUnavailable, and then keeps what it found before."""
         missing = [right.text for right in await missing_rights(self._namespace, self._name) if not right.optional]
         self.rights_problem = f"the node may not {'; '.join(missing)}" if missing else ""
         self.guard_problem = await guard_problem(self._namespace)

@@ -1,6 +1,7 @@
 """Labels and annotations say what an object in the node's namespace is for, and whose it is.
 
-Labels select, and end at 63 characters. An object's id has 64, so an Instance's whole key is in an annotation.
+Selectors need labels, and a label has at most 63 characters. An object's id has 64, so an Instance's whole key is in an
+annotation.
 """
 
 from enum import StrEnum

@@ -111,10 +111,10 @@ class KubernetesNamespace:
                     yield change
 
     async def create(self, resource: Resource, obj: Obj, *, dry_run: bool = False) -> Obj:
-        return await self.send(requests.create(resource, self._whole(resource, obj), self.name, dry_run=dry_run))
+        return await self.send(requests.create(resource, self._complete(resource, obj), self.name, dry_run=dry_run))
 
     async def apply(self, resource: Resource, obj: Obj) -> Obj:
-        return await self.send(requests.apply(resource, self._whole(resource, obj), manager=FIELD_MANAGER, force=True))
+        return await self.send(requests.apply(resource, self._complete(resource, obj), manager=FIELD_MANAGER, force=True))
 
     async def patch(self, resource: Resource, name: str, change: Any) -> Obj:
         return await self.send(requests.patch(resource, name, change, self.name))
@@ -128,7 +128,7 @@ class KubernetesNamespace:
         except NotFound:
             return
 
-    def _whole(self, resource: Resource, obj: Obj) -> Obj:
+    def _complete(self, resource: Resource, obj: Obj) -> Obj:
         metadata = obj["metadata"] | ({"namespace": self.name} if resource.namespaced else {})
         if self._owners and resource.namespaced and resource != CLAIMS:
             metadata = {"ownerReferences": self._owners} | metadata
@@ -137,7 +137,7 @@ class KubernetesNamespace:
 
 @contextmanager
 def in_own_words() -> Iterator[None]:
-    """Raises RuntimeUnavailable, without the server's address, for whatever means that the API server does not serve now."""
+    """Raises RuntimeUnavailable, without the server's address, for each error that means the API server does not serve now."""
     try:
         yield
     except VeilError as error:

@@ -48,8 +48,8 @@ class NamespaceRight:
     @property
     def text(self) -> str:
         """Returns it for a message: ``list, watch jobs.batch``."""
-        what = "/".join(filter(None, (self.resource.qualified, self.subresource)))
-        return f"{', '.join(self.verbs)} {what} {self.name}".strip()
+        resource_name = "/".join(filter(None, (self.resource.qualified, self.subresource)))
+        return f"{', '.join(self.verbs)} {resource_name} {self.name}".strip()
 
     @property
     def rule(self) -> Obj:
@@ -102,19 +102,19 @@ async def missing_rights(namespace: NamespaceObjects, name: str) -> list[Namespa
 
 
 def _unlisted(right: NamespaceRight, rules: Sequence[Obj]) -> Iterator[str]:
-    about = [
+    matching = [
         rule
         for rule in rules
         if {"*", right.resource.group} & set(rule.get("apiGroups") or ())
         and {"*", right.path} & set(rule.get("resources") or ())
         and (not rule.get("resourceNames") or right.name in rule["resourceNames"])
     ]
-    listed = {verb for rule in about for verb in rule["verbs"]}
+    listed = {verb for rule in matching for verb in rule["verbs"]}
     return (verb for verb in right.verbs if not {"*", verb} & listed)
 
 
 async def _is_allowed(namespace: NamespaceObjects, name: str, right: NamespaceRight, verb: str) -> bool:
-    asked = {
+    attributes = {
         "namespace": name,
         "verb": verb,
         "group": right.resource.group,
@@ -122,5 +122,5 @@ async def _is_allowed(namespace: NamespaceObjects, name: str, right: NamespaceRi
         "subresource": right.subresource,
         "name": right.name,
     }
-    review = await namespace.create(ACCESS_REVIEWS, {"metadata": {}, "spec": {"resourceAttributes": asked}})
+    review = await namespace.create(ACCESS_REVIEWS, {"metadata": {}, "spec": {"resourceAttributes": attributes}})
     return bool(review["status"].get("allowed"))

@@ -14,7 +14,7 @@ from veil.types import Clock
 log = logging.getLogger(__name__)
 
 PERIOD_S = 3.0
-"""The shortest lease has 20 s, so several renewals in a row may fail."""
+"""How often the node renews its Lease. The shortest lease has 20 s, so several renewals in a row may fail."""
 
 ANSWER_S = 5.0
 """A renewal that takes longer is sent again, on another connection."""
@@ -39,7 +39,7 @@ class LeaseHeartbeat:
         return self._clock.monotonic_s() - self._renewed_s <= self._lease_s / 2
 
     async def sync(self) -> None:
-        """Renews the Lease once. It raises nothing, because a growing pause after failures would be silence."""
+        """Renews the Lease once. It raises nothing, because the guard would take a growing pause after failures for silence."""
         sent_s = self._clock.monotonic_s()
         spec = {
             "holderIdentity": PodRole.NODE.value,
@@ -51,8 +51,8 @@ class LeaseHeartbeat:
                 await self._namespace.apply(LEASES, {"metadata": {"name": LEASE_NAME}, "spec": spec})
         except (VeilError, TimeoutError) as error:
             if not self._is_failing:
-                why = "the cluster refuses it: run `veil doctor`" if isinstance(error, Forbidden) else "the API server is away"
-                log.warning("the node cannot renew the Lease that its guard watches: %s", why)
+                cause = "the cluster refuses it: run `veil doctor`" if isinstance(error, Forbidden) else "the API server is away"
+                log.warning("the node cannot renew the Lease that its guard watches: %s", cause)
             self._is_failing = True
         else:
             self._renewed_s, self._is_failing = sent_s, False

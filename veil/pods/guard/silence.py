@@ -4,10 +4,13 @@ from veil.pods.marks import PodRole
 from veil.types import Obj
 
 LEASE_DEFAULT_S = 30.0
-"""The lease of a node whose Lease the guard has never seen."""
+"""The duration that the guard assumes while it has never seen the node's Lease."""
 
 GAP_MAX_S = 10.0
-"""At most so much of the time between two looks counts. Whatever held up the guard may have held up the node."""
+"""At most this much of the time between two reads of the Lease counts as silence.
+
+Whatever held up the guard may have held up the node.
+"""
 
 
 def is_taken(lease: Obj | None) -> bool:

@@ -23,7 +23,7 @@ log = logging.getLogger(__name__)
 
 PERIOD_S = 2.0
 LOOK_MAX_S = 15.0
-"""A look that takes longer is broken off. The next one goes on with what still runs."""
+"""A check that takes longer is cancelled. The next one continues with the Instances that still run."""
 
 _FENCED = f"{PodRole.INSTANCE.selector},{FENCED}=true"
 _JOB_ENDS = {"Complete", "Failed", "SuccessCriteriaMet", "FailureTarget"}
@@ -45,7 +45,7 @@ class LeaseGuard:
         self._clock = clock
         self._silence = NodeSilence()
         self._swept_s = -math.inf
-        """When it last found nothing more to stop, in this silence."""
+        """When the guard last found nothing more to stop, since the node fell silent."""
         self._said = ""
 
     async def run(self) -> None:
@@ -72,7 +72,7 @@ class LeaseGuard:
             self._say(logging.WARNING, "the node is silent for longer than its lease: its fenced Instances stay stopped")
 
     async def _take(self, lease: Obj | None) -> bool:
-        """Returns False if the Lease has changed since it was read."""
+        """Makes the guard the Lease's holder. Returns False if the Lease has changed since it was read."""
         if lease is None or is_taken(lease):
             return True
         change = {"metadata": _unchanged(lease), "spec": {"holderIdentity": PodRole.GUARD.value}}
@@ -104,9 +104,9 @@ class LeaseGuard:
         return is_done
 
     async def _stop(self, resource: Resource, obj: Obj) -> None:
-        spec, part = ({"suspend": True}, "") if resource is JOBS else ({"replicas": 0}, "scale")
+        spec, subresource = ({"suspend": True}, "") if resource is JOBS else ({"replicas": 0}, "scale")
         name, change = obj["metadata"]["name"], {"metadata": _unchanged(obj), "spec": spec}
-        await self._namespace.send(requests.patch(resource, name, change, self._namespace.name, subresource=part))
+        await self._namespace.send(requests.patch(resource, name, change, self._namespace.name, subresource=subresource))
         log.info("stopped %s %s", resource.kind, name)
 
     async def _remove_placeholders(self) -> None:
@@ -127,5 +127,5 @@ def _unchanged(obj: Obj) -> Obj:
 def _runs(obj: Obj) -> bool:
     """True unless it is stopped, or is a Job whose result is decided."""
     conditions = (obj.get("status") or {}).get("conditions") or ()
-    has_ended = any(one["type"] in _JOB_ENDS and one["status"] == "True" for one in conditions)
+    has_ended = any(condition["type"] in _JOB_ENDS and condition["status"] == "True" for condition in conditions)
     return not has_ended and not obj["spec"].get("suspend") and obj["spec"].get("replicas") != 0

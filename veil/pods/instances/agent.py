@@ -55,8 +55,8 @@ PARALLEL = 32
 class PodAgent:
     """Implements :class:`veil.agent.ports.InstanceRunner`. It keeps its records in ``directory``.
 
-    It calls ``on_status`` with every change of an Instance's status, and ``on_gone`` when no pod of an Instance is left that a
-    machine answers for. It removes nothing before the first :meth:`set_desired`.
+    It calls ``on_status`` with every change of an Instance's status, and ``on_gone`` when an Instance has no pod left on a
+    machine that answers. It removes nothing before the first :meth:`set_desired`.
     """
 
     def __init__(
@@ -107,7 +107,7 @@ class PodAgent:
         self._tasks = [asyncio.create_task(kept_up("pod agent's mirror", mirror.run)) for mirror in self._workloads.mirrors]
 
     async def close(self) -> None:
-        """Stops the agent's tasks. Pods go on."""
+        """Stops the agent's tasks. Pods keep running."""
         await cancel_and_wait(*self._tasks)
         await self._queue.close()
 
@@ -127,7 +127,7 @@ class PodAgent:
 
     @property
     def given_up(self) -> frozenset[ReplicaKey]:
-        """The Instances that another node may take: see :mod:`veil.pods.instances.hindrances`."""
+        """Returns the Instances that another node may take: see :mod:`veil.pods.instances.hindrances`."""
         return self._reconciler.given_up
 
     def statuses(self) -> dict[ReplicaKey, InstanceStatus]:
@@ -210,6 +210,6 @@ class PodAgent:
         return self._workloads.keys() | assignments.all().keys() | assignments.statuses.keys() | assignments.ended
 
     async def _sweep(self) -> None:
-        """Has what is left removed of Instances that are not here: an agent was killed between their controller and the rest."""
+        """Queues Instances of which only Secrets or a record are left, because an agent was killed while it removed them."""
         for key in (await self._workloads.with_secrets() | self._records.keys()) - self._keys():
             self._queue.add(key)

@@ -18,7 +18,10 @@ LEFT = "veil.dev/left"
 
 
 async def prune_claims(namespace: NamespaceObjects, kept: KeptData, now_s: float) -> None:
-    """Removes the expired claims. Marks, and later removes, those of folders that do not stay. Raises as the namespace does."""
+    """Removes the expired claims.
+
+    A claim whose owner is not in ``kept.homes`` is marked, and removed after KEPT_S. Raises as the namespace does.
+    """
     expired = set(map(name_for, kept.expired))
     for claim in (await namespace.list(CLAIMS, labels=PodRole.INSTANCE.selector))["items"]:
         metadata = metadata_of(claim)

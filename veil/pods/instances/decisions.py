@@ -17,7 +17,10 @@ from veil.types import ReplicaKey
 from veil.wire.claims import home_name
 
 GRACE_LEAST_S = 1
-"""A deletion with no grace period at all removes the pod from the API before it has ended, so nobody would see it run."""
+"""The shortest grace period.
+
+A deletion with none removes the pod from the API before it has ended, so nobody would see it run.
+"""
 
 
 class ControllerStep(StrEnum):
@@ -31,7 +34,7 @@ class ControllerStep(StrEnum):
     START = "start"
     STOP = "stop"
     REPLACE = "replace"
-    """It was made from another template: delete it, and begin anew."""
+    """It was made from another template: delete it, and create a new one."""
 
 
 def next_step(
@@ -39,8 +42,9 @@ def next_step(
 ) -> ControllerStep:
     """Returns the next step for an Instance that has not ended. ``template``: its :func:`template_digest`.
 
-    As on a machine, what runs goes on when nothing may be started, also with an image for which there is a ``refusal``. A kubelet
-    would restart that image without asking, so the Instance is stopped once its containers are down, or ``has_restarted``.
+    As on a machine, containers keep running when nothing may be started, even with an image for which there is a ``refusal``. A
+    kubelet would restart that image without asking, so the Instance is stopped once its containers are down, or
+    ``has_restarted``.
     """
     controller = view.controller
     may_start = desired.starts and desired.runs and desired.has_claims and refusal is None
@@ -50,7 +54,7 @@ def next_step(
         return ControllerStep.REPLACE
     if not controller.is_active:
         return ControllerStep.START if may_start else ControllerStep.WAIT
-    is_up = any(one.running for pod in view.pods if pod.is_live for one in pod.containers.values())
+    is_up = any(container.running for pod in view.pods if pod.is_live for container in pod.containers.values())
     is_banned = refusal is not None and refusal.reason != IMAGE_LIST_MISSING and (has_restarted or not is_up)
     return ControllerStep.STOP if is_banned or not desired.runs else ControllerStep.KEEP
 
@@ -61,8 +65,8 @@ def template_digest(desired: DesiredInstance) -> str:
     Another release or setting of the node, or a changed ConfigMap or Secret, restarts no pod.
     """
     home = f"{home_name(desired.key.object_id, desired.uid, desired.line)}/"
-    own = [one["name"] for one in desired.spec.get("volumes") or () if "name" not in one.get("claim", {})]
-    paths = [found.path for name in own if (found := desired.claims.get(name)) and not found.path.startswith(home)]
+    own_volumes = [volume["name"] for volume in desired.spec.get("volumes") or () if "name" not in volume.get("claim", {})]
+    paths = [claim.path for name in own_volumes if (claim := desired.claims.get(name)) and not claim.path.startswith(home)]
     template = dict(desired.sealed_spec or desired.spec)
     return hashlib.sha256(msgspec.json.encode(template, order="sorted") + "".join(paths).encode()).hexdigest()[:32]
 

@@ -37,7 +37,7 @@ SILENT_S = 10.0
 """How long a machine may stay silent after Kubernetes has noticed, which takes it 50 s."""
 
 SILENT_REPLACED_S = 120.0
-"""The same for a Deployment, which replaces its pod by itself unless the cluster has paused evictions."""
+"""How long it may stay silent under a Deployment, which replaces its pod by itself unless the cluster has paused evictions."""
 
 
 class Obstacle(StrEnum):
@@ -70,13 +70,13 @@ def hindrance_of(view: InstanceView, record: PodRecord) -> Hindrance | None:
     if before is not None and before.is_evicted and not before.is_over_limit and not (is_live and pod and pod.has_begun):
         return Hindrance(Obstacle.EVICTED, EVICTED_S)
     if pod is not None and is_live:
-        return _of_live(pod, controller)
+        return _hindrance_of_pod(pod, controller)
     if pod is not None and not pod.is_finished and controller.kind != DEPLOYMENTS.kind:
-        return _of_live(pod, controller) or Hindrance(Obstacle.DEAD_MACHINE, since_s=pod.overdue_s)
+        return _hindrance_of_pod(pod, controller) or Hindrance(Obstacle.DEAD_MACHINE, since_s=pod.overdue_s)
     return Hindrance(Obstacle.NO_POD, NO_POD_S + (_job_pause_s(controller, record) if controller.is_job else 0.0))
 
 
-def _of_live(pod: PodView, controller: ControllerView) -> Hindrance | None:
+def _hindrance_of_pod(pod: PodView, controller: ControllerView) -> Hindrance | None:
     if not pod.has_machine:
         return Hindrance(Obstacle.NO_MACHINE, CLAIMS_S if pod.claims else NOMINATED_S if pod.is_nominated else NO_MACHINE_S)
     if pod.silent_since_s is not None:
@@ -101,7 +101,10 @@ class HindranceDeadline:
         self._seen_s = 0.0
 
     def look(self, hindrance: Hindrance | None, now_s: float) -> float | None:
-        """Notes what hinders the Instance now. Returns in how many seconds patience ends, unless it has or need not."""
+        """Notes what hinders the Instance now.
+
+        Returns the seconds until it is given up; None if it is given up already, or if nothing hinders it.
+        """
         if hindrance is None:
             self.is_over, self._obstacle = False, None
             return None

@@ -1,4 +1,4 @@
-"""Reads the manifest of a stranger's image before a kubelet does, and pins the pod to that manifest.
+"""Reads the manifest of another organisation's image before a kubelet does, and pins the pod to that manifest.
 
 A manifest may give a layer ``urls``, which containerd asks before the registry, from inside of the organisation's network. The
 pin is the manifest for the node's own architecture: an index's others are not read, because Docker Hub counts each as a pull.
@@ -39,8 +39,10 @@ class ImagePins:
 
         Raises ImageUnavailable, with words that name nothing of the cluster. The next call asks again.
         """
-        named = {parse_reference(one.spec.image) for one in plan.everything if full_name(one.spec.image)}
-        images = {one for one in named if has_registry(one) and is_open_to_all(one.registry, self._registries.listed)}
+        references = {parse_reference(planned.spec.image) for planned in plan.everything if full_name(planned.spec.image)}
+        images = {
+            image for image in references if has_registry(image) and is_open_to_all(image.registry, self._registries.listed)
+        }
         if plan.own or not images:
             return {}
         if key not in self._asked or self._asked[key][0] != images:
@@ -48,10 +50,10 @@ class ImagePins:
             self._asked[key] = images, asyncio.create_task(self._find(images, plan.logins), name=f"pin {key.text}")
         if not (task := self._asked[key][1]).done():
             return None
-        if isinstance(found := task.result(), ImageUnavailable):
+        if isinstance(result := task.result(), ImageUnavailable):
             self.forget(key)
-            raise found
-        return found
+            raise result
+        return result
 
     def forget(self, key: ReplicaKey) -> None:
         if key in self._asked:
@@ -87,8 +89,8 @@ def leads_elsewhere(manifest: bytes) -> bool:
 
 
 def _unread(image: ImageReference, error: Exception, *, is_unreached: bool) -> ImageUnavailable:
-    """The words of a failed connection name the cluster's proxy and addresses."""
+    """Returns the error for the owner. It drops a failed connection's message, which names the cluster's proxy and addresses."""
     if isinstance(error, ImageUnavailable) and not is_unreached:
         return error
-    why = "this node cannot reach its registry" if is_unreached else "its manifest cannot be read"
-    return ImageUnavailable(f"image {image}: {why}", hint="the node's operator finds the reason in its log")
+    cause = "this node cannot reach its registry" if is_unreached else "its manifest cannot be read"
+    return ImageUnavailable(f"image {image}: {cause}", hint="the node's operator finds the reason in its log")

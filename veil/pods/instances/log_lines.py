@@ -3,7 +3,7 @@
 from datetime import UTC, datetime
 
 STAMP_MAX_BYTES = 40
-"""RFC 3339 with nanoseconds and an offset has 35."""
+"""The longest timestamp that is waited for. RFC 3339 with nanoseconds and an offset has 35 bytes."""
 
 Stamp = tuple[datetime, int]
 """A time in whole seconds, and the nanoseconds after it."""
@@ -34,7 +34,7 @@ class LogLines:
         """Returns what to pass on of the next bytes."""
         out, rest, self._head = [], self._head + piece, b""
         *whole, last = rest.split(b"\n")
-        for line in [*(one + b"\n" for one in whole), last]:
+        for line in [*(whole_line + b"\n" for whole_line in whole), last]:
             text = line
             if self._passes is None:
                 if not line.endswith(b"\n") and b" " not in line and len(line) <= STAMP_MAX_BYTES:
@@ -58,10 +58,13 @@ class LogLines:
 
 
 def _stamp_of(head: bytes) -> Stamp | None:
-    """A kubelet writes nine digits after the point, and its machine's time zone."""
+    """Parses a line's timestamp; None if it has none.
+
+    A kubelet writes nine digits after the point, and its machine's time zone.
+    """
     whole, _, rest = head.partition(b".")
     try:
-        at = datetime.fromisoformat((whole + rest[9:]).decode())
-        return (at.astimezone(UTC), int(rest[:9])) if at.tzinfo is not None else None
+        moment = datetime.fromisoformat((whole + rest[9:]).decode())
+        return (moment.astimezone(UTC), int(rest[:9])) if moment.tzinfo is not None else None
     except ValueError:
         return None

@@ -86,35 +86,35 @@ class PodLog:
 
     async def _follow(self) -> AsyncGenerator[bytes, None]:
         options, began_s = self._options, self._clock.now_s()
-        lines, done = LogLines(timestamps=options.timestamps), None
+        lines, last_run = LogLines(timestamps=options.timestamps), None
         while True:
             is_last, run = not self._alive(), self._run()
-            if run is not None and (run != done or (run.is_running and not is_last)):
-                if done is not None:
-                    lines = lines if run.uid == done.uid else LogLines(timestamps=options.timestamps)
-                    options = self._resumed(lines, began_s if run.uid == done.uid else None)
+            if run is not None and (run != last_run or (run.is_running and not is_last)):
+                if last_run is not None:
+                    lines = lines if run.uid == last_run.uid else LogLines(timestamps=options.timestamps)
+                    options = self._resumed(lines, began_s if run.uid == last_run.uid else None)
                 try:
                     async with contextlib.aclosing(self._until_replaced(run, options)) as source:
                         async for piece in source:
                             if text := lines.take(piece):
                                 yield text
                 except VeilError:
-                    if done is None:
+                    if last_run is None:
                         raise
                     run = run._replace(id="")  # the kubelet or the API server may be back soon
-                await asyncio.sleep(AGAIN_S if run == done or not run.id else 0.0)
-                done = run
+                await asyncio.sleep(AGAIN_S if run == last_run or not run.id else 0.0)
+                last_run = run
             if is_last:
                 return
             await asyncio.sleep(POLL_S)
 
     def _resumed(self, lines: LogLines, began_s: float | None) -> LogOptions:
         """Returns the options for a further request. What the first one left out, by its tail or its age, stays out."""
-        asked = self._options
-        is_cut = began_s is not None and (asked.tail_lines is not None or asked.since_s is not None)
+        original = self._options
+        is_cut = began_s is not None and (original.tail_lines is not None or original.since_s is not None)
         lines.reopen(not_before_s=began_s if is_cut else None)
         since_s = None if lines.last is None else max(0.0, self._clock.now_s() - lines.last[0].timestamp()) + OVERLAP_S
-        return replace(asked, tail_lines=None, since_s=since_s)
+        return replace(original, tail_lines=None, since_s=since_s)
 
     async def _until_replaced(self, run: _Run, options: LogOptions) -> AsyncGenerator[bytes, None]:
         async with contextlib.aclosing(self._read(run.pod, options)) as source:
@@ -125,7 +125,7 @@ class PodLog:
         reading = asyncio.ensure_future(anext(source, None))
         try:
             while not (await asyncio.wait([reading], timeout=QUIET_S))[0]:
-                if (now := self._run()) is None or now.uid != run.uid:
+                if (current_run := self._run()) is None or current_run.uid != run.uid:
                     return None
             return reading.result()
         finally:
@@ -134,5 +134,5 @@ class PodLog:
 
 
 def whole_seconds(since_s: float | None) -> int | None:
-    """Returns ``sinceSeconds``, which Kubernetes takes from 1 on."""
+    """Returns ``sinceSeconds``, for which Kubernetes accepts whole numbers from 1 on."""
     return None if since_s is None else max(1, math.ceil(since_s))

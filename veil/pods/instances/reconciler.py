@@ -74,20 +74,20 @@ class PodReconciler:
         self._removal = Removal(workloads, clock)
         self._tracked: dict[ReplicaKey, _Tracked] = {}
         self._clearing: set[ReplicaKey] = set()
-        """A removal that has begun is finished, whatever is desired by then."""
+        """The Instances whose removal has begun. It is finished, whatever is desired by then."""
         self._removed: set[ReplicaKey] = set()
-        """Only pods on dead machines are left of these."""
+        """The Instances of which only pods on dead machines are left."""
         self.grace = Grace()
 
     @property
     def given_up(self) -> frozenset[ReplicaKey]:
-        return frozenset(key for key, one in self._tracked.items() if one.deadline.is_over)
+        return frozenset(key for key, tracked in self._tracked.items() if tracked.deadline.is_over)
 
     def plans(self) -> list[InstancePlan]:
-        return [one.plan for one in self._tracked.values()]
+        return [tracked.plan for tracked in self._tracked.values()]
 
     async def run(self, desired: DesiredInstance) -> float | None:
-        """Returns when to look again without a change."""
+        """Brings a desired Instance one step further. Returns when to look again if nothing changes."""
         key, now_s = desired.key, self._clock.now_s()
         self._removed.discard(key)
         if desired.spec.get(MISSING):
@@ -96,7 +96,7 @@ class PodReconciler:
             return None
         try:
             tracked = self._track(desired)
-            if not await self._begins_anew(desired):
+            if not await self._clear_before_start(desired):
                 return LOOK_AGAIN_S
             return None if desired.reserved else await self._run(tracked)
         except InvalidInput as error:
@@ -128,8 +128,11 @@ class PodReconciler:
         self._tracked[desired.key] = tracked
         return tracked
 
-    async def _begins_anew(self, desired: DesiredInstance) -> bool:
-        """Ends what there is for a restart, or of another binding while this one is only promised. Returns False meanwhile."""
+    async def _clear_before_start(self, desired: DesiredInstance) -> bool:
+        """Removes what exists of an Instance before it may start. Returns False until that is done.
+
+        That is needed for a restart, and for what another binding has left while this one is only reserved.
+        """
         key, request = desired.key, self._restart_requests.wanted(desired.key)
         is_left = desired.reserved and (not self._workloads.of(key).is_empty or key in self._records)
         if request is None and not is_left and key not in self._clearing:
@@ -142,7 +145,7 @@ class PodReconciler:
         return True
 
     async def _clear(self, key: ReplicaKey, asked_s: float = GRACE_MAX_S) -> bool:
-        """Goes on with removing all but the claims and the network. Returns True once that is over.
+        """Continues to remove all but the claims and the network. Returns True once that is over.
 
         The record goes first: a crash on the way must not leave it to the next Instance of that name.
         """
@@ -171,7 +174,7 @@ class PodReconciler:
             return 0.0 if await self._removal.step(key, self.grace.of(key, GRACE_MAX_S)) else LOOK_AGAIN_S
         if was_never_tried(view):
             self._starts.refused(key, tracked.plan, "a kubelet refused its pod")
-            self._look_at(tracked, Hindrance(Obstacle.EVICTED), self._clock.now_s())
+            self._note_hindrance(tracked, Hindrance(Obstacle.EVICTED), self._clock.now_s())
             await self._put(key, PodRecord(earlier_restarts=before.restarts))
             await self._removal.step(key, GRACE_MAX_S)
             return LOOK_AGAIN_S
@@ -207,7 +210,7 @@ class PodReconciler:
         delay = await self._starts.start(tracked.desired, tracked.plan, tracked.template, view)
         now_s = self._clock.now_s()
         if delay.hindrance is not None:
-            self._look_at(tracked, delay.hindrance, now_s)
+            self._note_hindrance(tracked, delay.hindrance, now_s)
         if delay.reason:
             report = waiting_report(delay.reason, delay.message, record, now_s)
         else:
@@ -217,7 +220,7 @@ class PodReconciler:
     async def _watch(self, tracked: _Tracked, view: InstanceView, record: PodRecord) -> float | None:
         """Reports on an Instance that Kubernetes keeps running."""
         key, now_s = tracked.desired.key, self._clock.now_s()
-        left_s = self._look_at(tracked, hindrance_of(view, record), now_s)
+        left_s = self._note_hindrance(tracked, hindrance_of(view, record), now_s)
         notice = self._setup.networks.notice(key)
         report = present_report(tracked.plan, view, record, now_s, is_given_up=tracked.deadline.is_over, notice=notice)
         await self._report(key, record, report, None)
@@ -228,14 +231,14 @@ class PodReconciler:
             await self._workloads.delete_pods(pod for pod in view.pods if pod.is_finished and not pod.is_deleted)
         return LOOK_AGAIN_S if left_s is None and any(pod.is_deleted for pod in view.pods) else left_s
 
-    def _look_at(self, tracked: _Tracked, hindrance: Hindrance | None, now_s: float) -> float | None:
+    def _note_hindrance(self, tracked: _Tracked, hindrance: Hindrance | None, now_s: float) -> float | None:
         was_over, left_s = tracked.deadline.is_over, tracked.deadline.look(hindrance, now_s)
         if hindrance is not None and tracked.deadline.is_over and not was_over:
             log.warning("%s is given up: %s", tracked.desired.key.text, hindrance.obstacle.value)
         return left_s
 
     async def _report(self, key: ReplicaKey, record: PodRecord, report: PodReport, again_s: float | None) -> float | None:
-        """Records before it publishes: no later agent says less than this one has said."""
+        """Stores the record, then publishes the status, so that a later agent never knows less than this one has reported."""
         await self._put(key, structs.replace(record, was_running=report.status.phase == "Running"))
         self._assignments.publish(key, report.status, said=report.said)
         return again_s

@@ -32,7 +32,7 @@ class PodRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """True if its last phase was Running."""
     failed_container: str = ""
     exit_code: int = 0
-    """How ``failed_container`` ended. A Job that fails deletes the pod that says so."""
+    """How ``failed_container`` ended. It is kept here because a Job that fails deletes its pod."""
     end: InstanceStatus | None = None
     """Its last status, once its work has ended for good."""
     end_said: str = ""

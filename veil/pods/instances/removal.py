@@ -1,4 +1,4 @@
-"""Ends what the namespace runs of an Instance, in steps that wait for nothing, and says when nothing of it runs."""
+"""Removes an Instance's controller and pods in steps that never wait, and reports when nothing of it runs."""
 
 from veil.pods.instances.decisions import to_hurry
 from veil.pods.instances.views import InstanceView
@@ -9,12 +9,15 @@ COLLECTED_S = 10.0
 """How long Kubernetes may take to collect a deleted controller of which no pod runs."""
 
 LOOK_AGAIN_S = 5.0
-"""The mirrors report each step of a deletion. This is for the waits that end by the clock."""
+"""How soon to check again on a wait that ends by the clock. The mirrors report every other step of a deletion."""
 
 
 class Removal:
-    """Deletes controllers and pods. A pod whose machine does not confirm its end is given up on, and is never deleted by force:
-    it stays in the API for as long as it may run, and keeps others away from its claims."""
+    """Deletes controllers and pods.
+
+    A pod whose machine does not confirm its end is given up on, and is never deleted by force: it stays in the API for as long as
+    it may run, and keeps others away from its claims.
+    """
 
     def __init__(self, workloads: InstanceWorkloads, clock: Clock) -> None:
         self._workloads = workloads
@@ -22,7 +25,7 @@ class Removal:
         self._empty_since_s: dict[ReplicaKey, float] = {}
 
     async def step(self, key: ReplicaKey, allowed_s: float) -> bool:
-        """Goes on with the removal. Returns True once it is over. ``allowed_s``: the longest grace period."""
+        """Continues the removal. Returns True once it is over. ``allowed_s``: the longest grace period."""
         # The mirrors may not have seen yet what was made a moment ago.
         if await self._step(key, self._workloads.of(key), allowed_s) and await self._step(
             key, await self._workloads.fresh(key), allowed_s

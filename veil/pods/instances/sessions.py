@@ -45,14 +45,16 @@ class PodSessions:
     async def logs(self, key: ReplicaKey, options: LogOptions) -> AsyncIterator[bytes]:
         """Yields what a container wrote, both streams in one. Raises NotFound, InvalidInput."""
         desired = self._assignments.find(key)
-        names = sorted(str(one["name"]) for kind in ("containers", "initContainers") for one in desired.spec.get(kind) or ())
+        names = sorted(
+            str(container["name"]) for kind in ("containers", "initContainers") for container in desired.spec.get(kind) or ()
+        )
         if not (name := options.container or _only_container(desired)):
             raise _which_of(names)
         if name not in names:
             raise NotFound(f"no logs of container {name} on its node", hint="the container has another name")
         view, alive = partial(self._workloads.of, key), partial(self._assignments.goes_on, key)
-        found = PodLog(self._read_log, self._clock, replace(options, container=name), view=view, alive=alive)
-        async with contextlib.aclosing(found.pieces()) as pieces:
+        pod_log = PodLog(self._read_log, self._clock, replace(options, container=name), view=view, alive=alive)
+        async with contextlib.aclosing(pod_log.pieces()) as pieces:
             async for piece in pieces:
                 yield piece
 
@@ -77,7 +79,7 @@ class PodSessions:
         Raises NotFound, InvalidInput, ContainerFailed.
         """
         desired = self._assignments.find(key)
-        names, name = sorted(str(one["name"]) for one in lasting(desired.spec)), container or _only_container(desired)
+        names, name = sorted(str(declared["name"]) for declared in lasting(desired.spec)), container or _only_container(desired)
         if name not in names:
             raise _which_of(names)
         return await PodCommand.open(self._namespace.config, self._pod_of(key, name), name, command, tty=tty)
@@ -89,7 +91,10 @@ class PodSessions:
         raise InvalidInput("the container has no input", hint="`kubectl exec -it POD -- sh` opens a shell in the pod")
 
     def restart(self, key: ReplicaKey, *, grace_s: float | None = None) -> ExecSession:
-        """Ends the Instance and starts it again in a new pod. What is given back ends when the old one has. Raises NotFound."""
+        """Ends the Instance and starts it again in a new pod.
+
+        The returned session ends when the old pod has ended. Raises NotFound.
+        """
         self._assignments.find(key)
         self._wake(key)
         return self._restart_requests.want(key, grace_s)
@@ -104,7 +109,8 @@ class PodSessions:
         pods = [
             pod
             for pod in self._workloads.of(key).pods
-            if pod.silent_since_s is None and any(one.running and container in ("", name) for name, one in pod.containers.items())
+            if pod.silent_since_s is None
+            and any(state.running and container in ("", name) for name, state in pod.containers.items())
         ]
         if not pods:
             raise ContainerFailed("the container does not run", hint="`veil why` says what it waits for")

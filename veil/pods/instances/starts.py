@@ -34,11 +34,13 @@ from veil.types import Clock, ReplicaKey
 log = logging.getLogger(__name__)
 
 RESUME_S = 3.0
-"""How long a stopped controller stays so before it is started. The guard stops it when the node was frozen, and the node's first
-look at its leases after that may withdraw the permission."""
+"""How long a stopped controller stays so before it is started.
+
+The guard stops it when the node was frozen, and the node's first look at its leases after that may withdraw the permission.
+"""
 
 WAIT_S = 1.0
-"""How often an Instance looks whether the pods or the name that it waits for are gone, or its images are pinned."""
+"""How often a waiting Instance checks whether the pods or the name that it waits for are gone, or its images are pinned."""
 
 
 class InstanceNetworks(Protocol):
@@ -153,10 +155,10 @@ class PodStarts:
 
     def _delay(self, key: ReplicaKey) -> StartDelay:
         trouble = self._troubles[key]
-        is_the_images = trouble.reason == IMAGE_PULL  # as after a kubelet's failed pull, the Instance stays
+        is_pull_failure = trouble.reason == IMAGE_PULL  # as after a kubelet's failed pull, the Instance stays
         hindrance = Hindrance(Obstacle.REFUSED, NO_POD_S if trouble.reason == NETWORK_UNAVAILABLE else 0.0)
         return StartDelay(
-            trouble.until_s - self._clock.now_s(), trouble.reason, trouble.message, None if is_the_images else hindrance
+            trouble.until_s - self._clock.now_s(), trouble.reason, trouble.message, None if is_pull_failure else hindrance
         )
 
     async def _prepare(self, desired: DesiredInstance) -> GatewayNetwork:
@@ -195,9 +197,11 @@ class PodStarts:
         """Forgets an Instance of which nothing runs, and its network."""
         self._pins.forget(key)
         await self._networks.remove(key)
-        for known in (self._prepared, self._addresses, self._stopped_s, self._troubles):
-            known.pop(key, None)
+        for by_instance in (self._prepared, self._addresses, self._stopped_s, self._troubles):
+            by_instance.pop(key, None)
 
 
 def _fields_of(error: InvalidInput) -> str:
-    return "invalid: " + (", ".join(one.path for one in error.errors) if isinstance(error, ManifestInvalid) else error.message)
+    return "invalid: " + (
+        ", ".join(field_error.path for field_error in error.errors) if isinstance(error, ManifestInvalid) else error.message
+    )

@@ -1,6 +1,6 @@
 """Carries a command or a connection to a pod through the API server, as a session like a container's.
 
-Kubernetes' errors name machines and their addresses. They go to the node's log, and the asker gets other words.
+Kubernetes' errors name machines and their addresses. They go to the node's log, and the client gets a message without them.
 """
 
 import asyncio
@@ -109,7 +109,7 @@ class PodConnection:
 
     @classmethod
     async def open(cls, config: KubeConfig, pod: str, port: int) -> Self:
-        """Raises ContainerFailed. That nothing listens shows at the first :meth:`read`."""
+        """Raises ContainerFailed. If nothing listens at the port, the first :meth:`read` raises."""
         stack, path = contextlib.AsyncExitStack(), f"{PODS.path(config.namespace, pod, 'portforward')}?ports={port}"
         with without_details(_no_answer(port)):
             async with asyncio.timeout(OPEN_S):

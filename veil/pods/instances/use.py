@@ -32,32 +32,38 @@ class PodMeter:
         self._namespace = namespace
         self._desired = desired
         self._view = view
-        self._has_told = False
+        self._has_warned = False
 
     async def used(self, objects: Collection[ObjectId]) -> list[Used]:
         """Returns what the running containers of these workloads use, if they were measured yet. Raises RuntimeUnavailable."""
-        asked = [one for key, one in self._desired().items() if key.object_id in objects]
-        pods = {pod.name: one for one in asked for pod in self._view(one.key).pods if pod.is_live}
+        instances = [instance for key, instance in self._desired().items() if key.object_id in objects]
+        pods = {pod.name: instance for instance in instances for pod in self._view(instance.key).pods if pod.is_live}
         if not pods:
             return []
         try:
             measured = await self._namespace.list(POD_METRICS, labels=PodRole.INSTANCE.selector)
         except VeilError as error:
-            if not self._has_told:  # monitoring asks again and again
+            if not self._has_warned:  # monitoring asks again and again
                 log.warning("the cluster has no metrics server that answers (metrics.k8s.io): %s", error.message)
-            self._has_told = True
+            self._has_warned = True
             raise RuntimeUnavailable(
                 "this node does not measure what its instances use", hint="its operator finds the reason in the node's log"
             ) from error
         return [
-            Used(desired.key, one["name"], _cpu_milli(one["usage"]["cpu"]), parse_bytes(one["usage"]["memory"]), 0)
+            Used(
+                desired.key,
+                container_use["name"],
+                _cpu_milli(container_use["usage"]["cpu"]),
+                parse_bytes(container_use["usage"]["memory"]),
+                0,
+            )
             for pod in measured["items"] or ()
             if (desired := pods.get(pod["metadata"]["name"])) is not None
-            for one in pod["containers"]
-            if any(container["name"] == one["name"] for container in lasting(desired.spec))
+            for container_use in pod["containers"]
+            if any(container["name"] == container_use["name"] for container in lasting(desired.spec))
         ]
 
 
 def _cpu_milli(quantity: str) -> int:
-    """A metrics server counts in nanocores, which no manifest may."""
+    """Returns a quantity of CPU in millicores. A metrics server counts in nanocores, which manifests may not use."""
     return round(amount(quantity) * 1000)

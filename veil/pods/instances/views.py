@@ -23,7 +23,7 @@ _OVER_ITS_LIMIT = ("exceeds the total limit", "exceeds the limit", "exceeded its
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ContainerView:
-    """One container of a pod. ``reason`` and ``message`` are Kubernetes' own, of why it waits or how it ended."""
+    """Describes one container of a pod. ``reason`` and ``message`` are Kubernetes' own, and say why it waits or how it ended."""
 
     run: str = ""
     """Names its present or last run; empty before the first."""
@@ -49,7 +49,7 @@ class ContainerView:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PodView:
-    """One pod. Times are Unix seconds."""
+    """Describes one pod. Times are Unix seconds."""
 
     name: str
     uid: str
@@ -108,7 +108,7 @@ class PodView:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ControllerView:
-    """The Job, Deployment or StatefulSet of one Instance."""
+    """Describes the Job, Deployment or StatefulSet of one Instance."""
 
     kind: str
     name: str = ""
@@ -130,7 +130,7 @@ class ControllerView:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class InstanceView:
-    """All that the namespace has of one Instance."""
+    """Holds all that the namespace has of one Instance."""
 
     controller: ControllerView | None = None
     pods: tuple[PodView, ...] = ()
@@ -155,7 +155,7 @@ class InstanceView:
 
 def pod_view(pod: Obj) -> PodView:
     metadata, spec, status = metadata_of(pod), pod["spec"], pod.get("status") or {}
-    holding = _holding(status)
+    conditions = _true_conditions(status)
     is_evicted = status.get("phase") == "Failed" and status.get("reason", "") not in ("", "DeadlineExceeded")
     statuses = [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
     claims = [volume["persistentVolumeClaim"] for volume in spec.get("volumes") or () if "persistentVolumeClaim" in volume]
@@ -169,19 +169,19 @@ def pod_view(pod: Obj) -> PodView:
         address=status.get("podIP", ""),
         grace_s=metadata.get("deletionGracePeriodSeconds", spec.get("terminationGracePeriodSeconds", 0)),
         deleted_by_s=_seconds(metadata["deletionTimestamp"]) if metadata.get("deletionTimestamp") else None,
-        is_disrupted="DisruptionTarget" in holding,
+        is_disrupted="DisruptionTarget" in conditions,
         silent_since_s=_silent_since_s(spec, status),
         is_evicted=is_evicted,
         is_over_limit=is_evicted and any(words in status.get("message", "") for words in _OVER_ITS_LIMIT),
         claims=frozenset(claim["claimName"] for claim in claims),
-        containers={one["name"]: _container_view(one) for one in statuses},
+        containers={container["name"]: _container_view(container) for container in statuses},
     )
 
 
 def controller_view(kind: str, controller: Obj) -> ControllerView:
     metadata, spec, status = metadata_of(controller), controller["spec"], controller.get("status") or {}
-    holding = _holding(status) if kind == JOBS.kind else {}
-    failure = holding.get("Failed") or holding.get("FailureTarget")
+    conditions = _true_conditions(status) if kind == JOBS.kind else {}
+    failure = conditions.get("Failed") or conditions.get("FailureTarget")
     return ControllerView(
         kind=kind,
         name=metadata["name"],
@@ -190,7 +190,7 @@ def controller_view(kind: str, controller: Obj) -> ControllerView:
         template=(metadata.get("annotations") or {}).get(TEMPLATE, ""),
         is_active=not spec.get("suspend") and spec.get("replicas", 1) > 0,
         is_deleted=bool(metadata.get("deletionTimestamp")),
-        has_succeeded="Complete" in holding or "SuccessCriteriaMet" in holding,
+        has_succeeded="Complete" in conditions or "SuccessCriteriaMet" in conditions,
         failure=(failure.get("reason") or "Failed") if failure else "",
         failed_pods=status.get("failed", 0),
     )
@@ -217,16 +217,19 @@ def _container_view(status: Obj) -> ContainerView:
 
 
 def _silent_since_s(spec: Obj, status: Obj) -> float | None:
-    """A kubelet sets Ready together with ContainersReady. For a machine that is silent, Kubernetes withdraws Ready alone."""
-    if "ContainersReady" not in _holding(status) or spec.get("readinessGates"):
+    """Returns since when the pod's machine is silent, or None.
+
+    A kubelet sets Ready together with ContainersReady. For a machine that is silent, Kubernetes withdraws Ready alone.
+    """
+    if "ContainersReady" not in _true_conditions(status) or spec.get("readinessGates"):
         return None
-    unready = [one for one in status["conditions"] if one["type"] == "Ready" and one["status"] != "True"]
+    unready = [condition for condition in status["conditions"] if condition["type"] == "Ready" and condition["status"] != "True"]
     return _seconds(unready[0].get("lastTransitionTime")) if unready else None
 
 
-def _holding(status: Obj) -> dict[str, Obj]:
+def _true_conditions(status: Obj) -> dict[str, Obj]:
     """Returns the conditions that are true, by type."""
-    return {one["type"]: one for one in status.get("conditions") or () if one["status"] == "True"}
+    return {condition["type"]: condition for condition in status.get("conditions") or () if condition["status"] == "True"}
 
 
 def _seconds(text: Any) -> float:

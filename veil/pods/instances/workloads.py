@@ -33,7 +33,7 @@ class InstanceWorkloads:
         self._pods = Mirror(namespace, PODS, OURS)
         self._controllers = {kind: Mirror(namespace, resource, OURS) for kind, resource in CONTROLLERS.items()}
         self.mirrors = (self._pods, *self._controllers.values())
-        """Each of them has to run."""
+        """The caller has to run each of these mirrors."""
 
     def subscribe(self, on_change: Callable[[ReplicaKey], None], on_state: Callable[[], None]) -> None:
         def changed(obj: Obj) -> None:
@@ -63,7 +63,9 @@ class InstanceWorkloads:
     async def fresh(self, key: ReplicaKey) -> InstanceView:
         """Returns what the API server has of an Instance now. Only that proves that something is not there."""
         labels = f"{OURS},{INSTANCE}={key.text}"
-        controllers = {kind: (await self._namespace.list(one, labels=labels))["items"] for kind, one in CONTROLLERS.items()}
+        controllers = {
+            kind: (await self._namespace.list(resource, labels=labels))["items"] for kind, resource in CONTROLLERS.items()
+        }
         return _view(key, controllers, (await self._namespace.list(PODS, labels=labels))["items"])
 
     async def version(self) -> str:
@@ -133,22 +135,29 @@ class InstanceWorkloads:
                 await self._namespace.delete(PODS, pod.name, uid=pod.uid, grace_s=grace_s)
 
     async def delete_secrets(self, key: ReplicaKey) -> None:
-        found = await self._namespace.list(SECRETS, labels=f"{OURS},{INSTANCE}={key.text}")
-        await asyncio.gather(*(self._namespace.delete(SECRETS, one["metadata"]["name"]) for one in found["items"]))
+        secrets = await self._namespace.list(SECRETS, labels=f"{OURS},{INSTANCE}={key.text}")
+        await asyncio.gather(*(self._namespace.delete(SECRETS, secret["metadata"]["name"]) for secret in secrets["items"]))
 
     async def with_secrets(self) -> set[ReplicaKey]:
         """Returns the Instances that have Secrets, without reading what is in them."""
         call = requests.listing(SECRETS, self._namespace.name, labels=OURS)
-        found = await self._namespace.send(
+        secrets = await self._namespace.send(
             replace(call, accept="application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1")
         )
-        return {key for secret in found["items"] or () if (key := instance_of(secret)) is not None}
+        return {key for secret in secrets["items"] or () if (key := instance_of(secret)) is not None}
 
 
 def _view(key: ReplicaKey, controllers: Mapping[str, Iterable[Obj]], pods: Iterable[Obj]) -> InstanceView:
     text = key.text
-    found = [controller_view(kind, one) for kind, those in controllers.items() for one in those if _is_of(one, text)]
-    return InstanceView(controller=next(iter(found), None), pods=tuple(pod_view(pod) for pod in pods if _is_of(pod, text)))
+    controller_views = [
+        controller_view(kind, controller)
+        for kind, of_kind in controllers.items()
+        for controller in of_kind
+        if _is_of(controller, text)
+    ]
+    return InstanceView(
+        controller=next(iter(controller_views), None), pods=tuple(pod_view(pod) for pod in pods if _is_of(pod, text))
+    )
 
 
 def _is_of(obj: Obj, instance: str) -> bool:

@@ -17,37 +17,37 @@ class KeptObjects:
         self._namespace = namespace
         self._resource = resource
         self._labels = labels
-        self._there: dict[str, Obj] = {}
+        self._existing: dict[str, Obj] = {}
         self._written: dict[str, bytes] = {}
         """The digest of what was wanted of each object that is still as it was written."""
 
     def __contains__(self, name: str) -> bool:
-        return name in self._there
+        return name in self._existing
 
     async def refresh(self) -> None:
         """Reads the objects, so that those which others changed or deleted are written again."""
-        found = {
-            one["metadata"]["name"]: one for one in (await self._namespace.list(self._resource, labels=self._labels))["items"]
+        listed_objects = {
+            obj["metadata"]["name"]: obj for obj in (await self._namespace.list(self._resource, labels=self._labels))["items"]
         }
         self._written = {
             name: digest
             for name, digest in self._written.items()
-            if name in found and found[name]["spec"] == self._there[name]["spec"]
+            if name in listed_objects and listed_objects[name]["spec"] == self._existing[name]["spec"]
         }
-        self._there = found
+        self._existing = listed_objects
 
     async def put(self, obj: Obj, *, creating: Obj | None = None) -> Obj:
         """Returns the object as the API server has it. ``creating`` has more fields for the ``spec`` of a new one."""
         name, digest = obj["metadata"]["name"], hashlib.sha256(msgspec.json.encode(obj)).digest()
         if self._written.get(name) != digest:
-            more = creating if creating and name not in self._there else {}
-            self._there[name] = await self._namespace.apply(self._resource, obj | {"spec": obj["spec"] | more})
+            initial_fields = creating if creating and name not in self._existing else {}
+            self._existing[name] = await self._namespace.apply(self._resource, obj | {"spec": obj["spec"] | initial_fields})
             self._written[name] = digest
-        return self._there[name]
+        return self._existing[name]
 
     async def keep_only(self, names: Collection[str]) -> None:
         """Deletes all others."""
-        for name in [name for name in self._there if name not in names]:
+        for name in [name for name in self._existing if name not in names]:
             await self._namespace.delete(self._resource, name)
-            del self._there[name]
+            del self._existing[name]
             self._written.pop(name, None)

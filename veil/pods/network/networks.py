@@ -1,6 +1,6 @@
 """Keeps what the pods of Instances need for their network: a NetworkPolicy each, Services for names, and the gateway's state.
 
-Kubernetes' own words go to the node's log alone. What is raised from here may stand in an Instance's status.
+Kubernetes' own words go to the node's log alone. An error that is raised from here may appear in an Instance's status.
 """
 
 import asyncio
@@ -51,7 +51,7 @@ RETRY_S = 2.0
 
 @dataclass(frozen=True, slots=True)
 class _Member:
-    """What the network of an Instance depends on."""
+    """Holds what the network of an Instance depends on."""
 
     key: ReplicaKey
     namespace: str
@@ -80,21 +80,21 @@ class PodNetworks:
         self._policies = KeptObjects(namespace, NETWORK_POLICIES, PodRole.INSTANCE.selector)
         self._services = KeptObjects(namespace, SERVICES, PodRole.GATEWAY.selector)
         self._members: dict[str, _Member] = {}
-        self._served = {one.instance: one for one in gateway.served}
+        self._served = {served.instance: served for served in gateway.served}
         """What the gateway knows of Instances, also of those that a node before this one prepared."""
-        self._addresses = {one.instance: one.address for one in gateway.served}
-        self._told: tuple[ServedInstance, ...] | None = None
+        self._addresses = {served.instance: served.address for served in gateway.served}
+        self._last_sent: tuple[ServedInstance, ...] | None = None
         self._staying: set[str] | None = None
         """Instances that were there before the node's start; None until :meth:`remove_others` has said which."""
-        self._inherited = {one.namespace for one in gateway.gateway.routes}
-        """The namespaces of these."""
+        self._inherited = {route.namespace for route in gateway.gateway.routes}
+        """The namespaces of those Instances."""
         self._asked: dict[str, tuple[str, ...]] = {}
         self._overruled: dict[str, str] = {}
         """Why an Instance reaches nothing outside."""
-        self._writing, self._telling, self._changed = asyncio.Lock(), asyncio.Lock(), asyncio.Event()
+        self._writing, self._updating_gateway, self._changed = asyncio.Lock(), asyncio.Lock(), asyncio.Event()
         self._refreshed_s = self._vouched_s = -math.inf
         self._done: object = None
-        """What the last whole pass was made for."""
+        """The inputs of the last complete :meth:`sync`. While they stay the same, it writes nothing."""
 
     async def prepare(self, desired: DesiredInstance) -> GatewayNetwork:
         """Isolates an Instance before it has a pod, and returns the fields that its pod needs. Idempotent.
@@ -120,7 +120,9 @@ class PodNetworks:
 
     async def set_address(self, key: ReplicaKey, address: str) -> None:
         """Notes the address of an Instance's pod; empty for none. Any other Instance loses it. Raises OSError."""
-        self._addresses = {other: one for other, one in self._addresses.items() if one != address} | {key.text: address}
+        self._addresses = {
+            other: other_address for other, other_address in self._addresses.items() if other_address != address
+        } | {key.text: address}
         await self._tell()
 
     async def remove(self, key: ReplicaKey) -> None:
@@ -167,8 +169,17 @@ class PodNetworks:
         async with self._writing:
             await self._refresh()
             self._asked = self._gateway.report().asked
-            said = {name: self._gateway.said(name) for name in {one.namespace for one in self._members.values()}}
-            facts = (dict(self._members), {*self._staying}, {*self._served}, self._gateway.services, said, self._asked)
+            policies_by_namespace = {
+                name: self._gateway.said(name) for name in {member.namespace for member in self._members.values()}
+            }
+            facts = (
+                dict(self._members),
+                {*self._staying},
+                {*self._served},
+                self._gateway.services,
+                policies_by_namespace,
+                self._asked,
+            )
             if facts != self._done:
                 await self._put_policies()
                 await self._put_routes()
@@ -176,20 +187,27 @@ class PodNetworks:
 
     def _forget(self, instances: set[str]) -> None:
         for instance in instances:
-            for known in (self._members, self._served, self._addresses, self._overruled):
-                known.pop(instance, None)
+            for by_instance in (self._members, self._served, self._addresses, self._overruled):
+                by_instance.pop(instance, None)
         if self._staying is not None:
             self._staying -= instances
         self._changed.set()
 
     async def _tell(self) -> None:
-        """An Instance is told before it has an address, so that the node asks for its names and policies while its pod starts."""
-        async with self._telling:
-            self._served |= {text: _served(text, one.network) for text, one in self._members.items() if one.network is not None}
-            served = tuple(structs.replace(one, address=self._addresses.get(text, "")) for text, one in self._served.items())
-            if served != self._told:
+        """Sends the Instances to the gateway if they have changed.
+
+        An Instance is sent before it has an address, so that the node asks for its names and policies while its pod starts.
+        """
+        async with self._updating_gateway:
+            self._served |= {
+                text: _served(text, member.network) for text, member in self._members.items() if member.network is not None
+            }
+            served = tuple(
+                structs.replace(instance, address=self._addresses.get(text, "")) for text, instance in self._served.items()
+            )
+            if served != self._last_sent:
                 await asyncio.to_thread(self._gateway.tell, served)
-                self._told = served
+                self._last_sent = served
 
     async def _refresh(self) -> None:
         if self._clock.monotonic_s() - self._refreshed_s >= REFRESH_S:
@@ -198,7 +216,7 @@ class PodNetworks:
             self._refreshed_s, self._done = self._clock.monotonic_s(), None
 
     async def _put_policies(self) -> None:
-        routes = {one.called: one for one in self._gateway.gateway.routes}
+        routes = {route.called: route for route in self._gateway.gateway.routes}
         for member in [*self._members.values()]:
             try:
                 if (dns := routes.get(member.namespace)) is not None:
@@ -218,7 +236,7 @@ class PodNetworks:
 
     async def _put_dns(self, namespace: str) -> GatewayRoute:
         state = self._gateway.gateway
-        routes = {one.called: one for one in state.routes}
+        routes = {known_route.called: known_route for known_route in state.routes}
         routes[namespace] = await self._put_service(routes.get(namespace) or dns_route(namespace, state.routes, self._shares))
         await self._route([*routes.values()], state.refused)
         return routes[namespace]
@@ -226,33 +244,40 @@ class PodNetworks:
     async def _put_routes(self) -> None:
         assert self._staying is not None
         before = self._gateway.gateway.routes
-        namespaces = {one.namespace: one.own for one in self._served.values()}
-        namespaces |= {one.namespace: one.own for one in self._members.values()}
+        namespaces = {instance.namespace: instance.own for instance in self._served.values()}
+        namespaces |= {member.namespace: member.own for member in self._members.values()}
         if self._staying - self._members.keys() - self._served.keys():  # without a network, and not prepared again
             namespaces = dict.fromkeys(self._inherited, False) | namespaces
         asked = {called for names in self._asked.values() for called in names}
         wanted = WantedNames(namespaces=namespaces, services=self._gateway.services, names=self._gateway.addresses, asked=asked)
         planned, refused = plan_routes(wanted, before, self._shares)
-        await self._services.keep_only({service_name(one) for one in planned})
+        await self._services.keep_only({service_name(planned_route) for planned_route in planned})
         routes = []
         for route in planned:
             try:
                 routes.append(await self._put_service(route))
             except (Refused, InvalidInput) as error:
                 log.warning("the cluster refuses the Service %s: %s", service_name(route), error.message)
-                routes += [one for one in before if one.called == route.called and one.is_dns]  # its pods have its ports
+                routes += [
+                    old_route for old_route in before if old_route.called == route.called and old_route.is_dns
+                ]  # its pods have its ports
                 refused[route.called] = NO_ROOM
         await self._route(routes, refused)
 
     async def _put_service(self, route: GatewayRoute) -> GatewayRoute:
-        """A Service that others deleted gets its address back if that is still free: pods and programs remember it."""
+        """Writes a route's Service, and returns the route with its address.
+
+        A Service that others deleted gets its address back if that is still free: pods and programs remember it.
+        """
         try:
-            made = await self._services.put(service_of(route), creating={"clusterIP": route.address} if route.address else None)
+            service = await self._services.put(
+                service_of(route), creating={"clusterIP": route.address} if route.address else None
+            )
         except InvalidInput:
             if not route.address or service_name(route) in self._services:
                 raise
-            made = await self._services.put(service_of(route))
-        return structs.replace(route, address=made["spec"]["clusterIP"])
+            service = await self._services.put(service_of(route))
+        return structs.replace(route, address=service["spec"]["clusterIP"])
 
     async def _route(self, routes: list[GatewayRoute], refused: dict[str, str]) -> None:
         state = GatewayState(routes=tuple(routes), refused=refused, closed=tuple(map(str, self._outside.closed)))

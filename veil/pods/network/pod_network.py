@@ -1,4 +1,4 @@
-"""Works out what an Instance's pod needs for its network: whom it asks for names, and what it waits for. Pure."""
+"""Works out what an Instance's pod needs for its network: which DNS server it asks, and what it waits for. Pure."""
 
 import inspect
 from collections.abc import Sequence
@@ -19,15 +19,20 @@ from veil.settings.groups import KubernetesSettings
 from veil.types import Obj
 
 GATE = "veil-gate"
-"""This init container ends once the pod reaches the gateway and, for a stranger's, once its NetworkPolicy holds. Some network
-plugins start a pod before either, and programs ask for names as soon as they start."""
+"""This init container ends once the pod reaches the gateway and, for another operator's pod, once its NetworkPolicy holds.
+
+Some network plugins start a pod before either, and programs ask for names as soon as they start.
+"""
 
 OWN_GATE_S = 10
 """How long a pod of the operator's own waits for the gateway. It may need no name at all."""
 
 NOBODY = 65534
 KNOCK_LIMITS_LEAST = {"cpu": "250m", "memory": "128Mi"}
-"""Python needs some 10 MiB; the rest is for the files that it maps. Less CPU would delay each start."""
+"""The least limits of the gate.
+
+Python needs some 10 MiB; the rest is for the files that it maps. Less CPU would delay each start.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -39,13 +44,13 @@ class GatewayNetwork:
     dns_config: Obj
     gate: Obj | None = None
     pull_secrets: tuple[str, ...] = ()
-    """The Secrets for the gate's image. A kubelet tries them for all images of a pod, so a stranger's gets none."""
+    """The Secrets for the gate's image. A kubelet tries them for all images of a pod, so other operators' pods get none."""
 
     def applied(self, spec: Obj) -> Obj:
         """Returns a pod's ``spec`` with these fields."""
         gate = self.gate and self.gate | {"resources": _gate_resources(spec["containers"])}
         first = {"initContainers": [gate, *spec.get("initContainers", ())]} if gate else {}
-        logins = [*spec.get("imagePullSecrets", ()), *({"name": one} for one in self.pull_secrets)]
+        logins = [*spec.get("imagePullSecrets", ()), *({"name": secret} for secret in self.pull_secrets)]
         return (
             spec | {"dnsPolicy": "None", "dnsConfig": self.dns_config} | first | ({"imagePullSecrets": logins} if logins else {})
         )
@@ -103,18 +108,24 @@ def knocking(name: str, arguments: Sequence[str], settings: KubernetesSettings, 
 
 
 def _gate_resources(containers: Sequence[Obj]) -> Obj:
-    """The gate requests what the largest container does. That adds nothing to the pod's sum, and is within a LimitRange."""
-    asked = [one.get("resources", {}).get("requests", {}) for one in containers]
-    most = {name: max((one.get(name, "0") for one in asked), key=parse_cpu) for name in ("cpu", "memory", "ephemeral-storage")}
-    return with_limits(most, least=KNOCK_LIMITS_LEAST)
+    """Returns the gate's ``resources``.
+
+    The gate requests what the largest container does. That adds nothing to the pod's sum, and is within a LimitRange.
+    """
+    requests = [container.get("resources", {}).get("requests", {}) for container in containers]
+    largest = {
+        name: max((request.get(name, "0") for request in requests), key=parse_cpu)
+        for name in ("cpu", "memory", "ephemeral-storage")
+    }
+    return with_limits(largest, least=KNOCK_LIMITS_LEAST)
 
 
 def _dns_config(resolv_conf: str) -> Obj:
     lines = [line.split() for line in resolv_conf.splitlines()]
 
-    def said(word: str) -> list[str]:
+    def values_of(word: str) -> list[str]:
         return [value for line in lines if line[0] == word for value in line[1:]]
 
-    options = [dict(zip(("name", "value"), one.split(":", 1), strict=False)) for one in said("options")]
-    config = {"nameservers": said("nameserver") or ["127.0.0.1"], "searches": said("search"), "options": options}
+    options = [dict(zip(("name", "value"), option.split(":", 1), strict=False)) for option in values_of("options")]
+    config = {"nameservers": values_of("nameserver") or ["127.0.0.1"], "searches": values_of("search"), "options": options}
     return {field: value for field, value in config.items() if value}

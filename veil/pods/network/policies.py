@@ -1,7 +1,7 @@
 """Writes what an Instance may reach as a NetworkPolicy of Kubernetes. Pure.
 
-It allows what the firewall of a machine allows (:mod:`veil.agent.network.firewall`), but for neighbours: all connections between
-Instances go through the gateway, which asks Veil's own NetworkPolicies. Those about addresses outside are applied here.
+It allows what the firewall of a machine allows (:mod:`veil.agent.network.firewall`), except for other Instances: all connections
+between Instances go through the gateway, which asks Veil's own NetworkPolicies. Those about addresses outside are applied here.
 Kubernetes' policies only add to each other, so the pod gets one, with the intersection.
 """
 
@@ -28,7 +28,7 @@ _PROTOCOLS: tuple[Protocol, ...] = ("TCP", "UDP")
 
 
 class PortSpan(NamedTuple):
-    """The ports from ``first`` to ``last``."""
+    """Stands for the ports from ``first`` to ``last``."""
 
     protocol: Protocol
     first: int
@@ -36,7 +36,7 @@ class PortSpan(NamedTuple):
 
 
 class _Reach(NamedTuple):
-    """The addresses of ``network`` but those of ``without``, at ``ports``; None stands for every port and protocol."""
+    """Stands for the addresses of ``network`` except those of ``without``, at ``ports``. None means every port and protocol."""
 
     network: IPv4Network
     without: tuple[IPv4Network, ...] = ()
@@ -62,17 +62,17 @@ def outward(outside: OutsideRules, *, own: bool, leaving: Rules) -> list[Obj]:
 
     Raises LimitExceeded.
     """
-    given = [_Reach(EVERYWHERE, outside.all_closed), *(map(_allowed, outside.allowed) if own else ())]
+    permitted = [_Reach(EVERYWHERE, outside.all_closed), *(map(_allowed, outside.allowed) if own else ())]
     wanted = [_Reach(EVERYWHERE)] if leaving is None else (reach for rule in leaving for reach in _wanted(rule))
-    found: dict[_Reach, None] = {}
+    reaches: dict[_Reach, None] = {}
     entries = 0
-    for number, one in enumerate(islice(wanted, ENTRIES_MAX + 1), 1):
-        for both in filter(None, (_both(one, other) for other in given)):
-            entries += 0 if both in found else 1 + len(both.without) + len(both.ports or ())
-            found[both] = None
+    for number, wanted_reach in enumerate(islice(wanted, ENTRIES_MAX + 1), 1):
+        for common in filter(None, (_intersection(wanted_reach, other) for other in permitted)):
+            entries += 0 if common in reaches else 1 + len(common.without) + len(common.ports or ())
+            reaches[common] = None
         if max(number, entries) > ENTRIES_MAX:
             raise LimitExceeded(f"its NetworkPolicies name more than {ENTRIES_MAX} networks and ports: it reaches none of them")
-    return [_rule(reach) for reach in found]
+    return [_rule(reach) for reach in reaches]
 
 
 def instance_policy(key: ReplicaKey, block: int | None, outwards: Sequence[Obj]) -> Obj:
@@ -96,43 +96,44 @@ def network_policy(metadata: Obj, *, ingress: Sequence[Obj], egress: Sequence[Ob
 def ports_of(spans: Iterable[PortSpan]) -> list[Obj]:
     """Returns the ``ports`` of a rule."""
     return [
-        {"protocol": one.protocol, "port": one.first} | ({"endPort": one.last} if one.last > one.first else {}) for one in spans
+        {"protocol": span.protocol, "port": span.first} | ({"endPort": span.last} if span.last > span.first else {})
+        for span in spans
     ]
 
 
 def _allowed(to: Destination) -> _Reach:
     if to.ports is None:
         return _Reach(to.network)
-    protocols = [one for one in _PROTOCOLS if to.protocol in ("", one.lower())]
-    return _Reach(to.network, (), tuple(PortSpan(one, to.ports[0], to.ports[-1]) for one in protocols))
+    protocols = [protocol for protocol in _PROTOCOLS if to.protocol in ("", protocol.lower())]
+    return _Reach(to.network, (), tuple(PortSpan(protocol, to.ports[0], to.ports[-1]) for protocol in protocols))
 
 
 def _wanted(rule: PolicyRule) -> Iterator[_Reach]:
-    ports = tuple(PortSpan(one.protocol, one.first, one.last) for one in rule.ports) or None
+    ports = tuple(PortSpan(span.protocol, span.first, span.last) for span in rule.ports) or None
     if rule.anybody:
         yield _Reach(EVERYWHERE, (), ports)
     else:
-        yield from (_Reach(one.network, one.without, ports) for one in rule.networks)
+        yield from (_Reach(block.network, block.without, ports) for block in rule.networks)
 
 
-def _both(one: _Reach, other: _Reach) -> _Reach | None:
-    """Returns the intersection; None if it is empty. Two networks are apart, or one holds the other."""
-    if not one.network.overlaps(other.network):
+def _intersection(first: _Reach, second: _Reach) -> _Reach | None:
+    """Returns the intersection; None if it is empty. Two networks are either disjoint, or one contains the other."""
+    if not first.network.overlaps(second.network):
         return None
-    network = max(one.network, other.network, key=lambda network: network.prefixlen)
-    without = tuple(collapse_addresses(part for part in (*one.without, *other.without) if part.overlaps(network)))
-    ports = _common_ports(one.ports, other.ports)
+    network = max(first.network, second.network, key=lambda network: network.prefixlen)
+    without = tuple(collapse_addresses(part for part in (*first.without, *second.without) if part.overlaps(network)))
+    ports = _common_ports(first.ports, second.ports)
     return None if ports == () or any(map(network.subnet_of, without)) else _Reach(network, without, ports)
 
 
-def _common_ports(one: tuple[PortSpan, ...] | None, other: tuple[PortSpan, ...] | None) -> tuple[PortSpan, ...] | None:
-    if one is None and other is None:
+def _common_ports(first: tuple[PortSpan, ...] | None, second: tuple[PortSpan, ...] | None) -> tuple[PortSpan, ...] | None:
+    if first is None and second is None:
         return None
     every = tuple(PortSpan(protocol, 1, 65535) for protocol in _PROTOCOLS)
     spans = (
         PortSpan(mine.protocol, max(mine.first, theirs.first), min(mine.last, theirs.last))
-        for mine in one or every
-        for theirs in other or every
+        for mine in first or every
+        for theirs in second or every
         if mine.protocol == theirs.protocol
     )
     return tuple(span for span in spans if span.first <= span.last)

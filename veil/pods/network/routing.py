@@ -34,23 +34,26 @@ class ServiceShares:
 
     @property
     def names(self) -> int:
-        """An eighth is kept for the DNS of namespaces that come later."""
+        """Returns how many Services there may be before names are refused.
+
+        An eighth is kept for the DNS of namespaces that come later.
+        """
         return self.total - self.total // 8
 
     @property
     def unasked(self) -> int:
-        """Routes that no Instance asked for are made while half of the Services are free."""
+        """Returns the number of Services up to which routes are made that no Instance asked for: half of them."""
         return self.total // 2
 
     @property
     def stranger(self) -> int:
-        """One namespace of another operator gets a quarter."""
+        """Returns how many Services one namespace of another operator may have: a quarter."""
         return max(2, self.total // 4)
 
 
 def dns_route(namespace: str, routes: Collection[GatewayRoute], shares: ServiceShares) -> GatewayRoute:
     """Returns the route for the DNS of a namespace that is new here, which gives it a block of ports. Raises LimitExceeded."""
-    block = next(_free(BLOCKS, {block_of(one) for one in routes if one.is_dns}), None)
+    block = next(_free(BLOCKS, {block_of(route) for route in routes if route.is_dns}), None)
     if block is None or len(routes) >= shares.total:
         raise LimitExceeded("this node has no room for the names of one more namespace")
     return GatewayRoute(called=namespace, ports=(RoutePort("TCP", DNS_PORT, block), RoutePort("UDP", DNS_PORT, block)))
@@ -77,10 +80,10 @@ def plan_routes(
     wanted: WantedNames, before: Iterable[GatewayRoute], shares: ServiceShares
 ) -> tuple[list[GatewayRoute], dict[str, str]]:
     """Returns the routes, and why names that were asked for get none. What ``before`` has keeps its address and ports."""
-    kept = {one.called: one for one in before if one.namespace in wanted.namespaces}
-    routes = {called: one for called, one in kept.items() if one.is_dns}
+    kept = {route.called: route for route in before if route.namespace in wanted.namespaces}
+    routes = {called: route for called, route in kept.items() if route.is_dns}
     count, refused = Counter(routes.keys()), {}
-    services = {f"{one.namespace}/{one.name}": one for one in wanted.services}
+    services = {f"{listed.namespace}/{listed.name}": listed for listed in wanted.services}
     needed = dict.fromkeys([*kept, *sorted(wanted.asked)])
     for called in needed | dict.fromkeys(sorted(services)):
         namespace, service = called.partition("/")[0], services.get("/".join(called.split("/")[:2]))
@@ -89,7 +92,7 @@ def plan_routes(
         if called not in needed and (count[namespace] > UNASKED_MAX or len(routes) >= shares.unasked):
             continue
         has_room = len(routes) < shares.names and (wanted.namespaces[namespace] or count[namespace] < shares.stranger)
-        others = [one for one in (kept | routes).values() if one.namespace == namespace]
+        others = [route for route in (kept | routes).values() if route.namespace == namespace]
         ports = _ports(service, kept.get(called), others, block_of(routes[namespace])) if has_room or called in kept else None
         if ports:
             routes[called] = structs.replace(kept.get(called) or GatewayRoute(called=called, ports=()), ports=ports)
@@ -101,23 +104,23 @@ def plan_routes(
 
 def _ports(service: Service, before: GatewayRoute | None, others: Collection[GatewayRoute], block: int) -> tuple[RoutePort, ...]:
     """Returns a port of the block for each of the service's; none if they do not all fit."""
-    found: list[RoutePort] = []
-    listed: tuple[tuple[Protocol, tuple[int, ...]], ...] = (("TCP", service.ports), ("UDP", service.udp_ports))
-    for protocol, ports in listed:
-        had = {one.port: one.at for one in (before.ports if before else ()) if one.protocol == protocol}
-        taken = {one.at for route in others for one in route.ports if one.protocol == protocol}
+    route_ports: list[RoutePort] = []
+    by_protocol: tuple[tuple[Protocol, tuple[int, ...]], ...] = (("TCP", service.ports), ("UDP", service.udp_ports))
+    for protocol, ports in by_protocol:
+        previous = {old.port: old.at for old in (before.ports if before else ()) if old.protocol == protocol}
+        taken = {used.at for route in others for used in route.ports if used.protocol == protocol}
         free = _free(range(block, block + BLOCK_PORTS), taken)
         for port in dict.fromkeys(ports):
-            if not (at := had.get(port) or next(free, 0)):
+            if not (gateway_port := previous.get(port) or next(free, 0)):
                 return ()
-            found.append(RoutePort(protocol, port, at))
-    return tuple(found)
+            route_ports.append(RoutePort(protocol, port, gateway_port))
+    return tuple(route_ports)
 
 
 def _free(numbers: range, taken: Collection[int]) -> Iterator[int]:
     """Yields the free numbers after the highest that is taken, then the gaps: old rules may still lead to one just freed."""
     highest = max(taken, default=0)
-    return iter(sorted((one for one in numbers if one not in taken), key=lambda one: one < highest))
+    return iter(sorted((number for number in numbers if number not in taken), key=lambda number: number < highest))
 
 
 def service_name(route: GatewayRoute) -> str:
@@ -126,11 +129,11 @@ def service_name(route: GatewayRoute) -> str:
 
 
 def service_of(route: GatewayRoute) -> Obj:
-    """Returns a route's Service. It leads to the node's pod also while the node is not ready, since the gateway goes on."""
+    """Returns a route's Service. It leads to the node's pod also while the node is not ready, since the gateway keeps running."""
     gate = [RoutePort("TCP", port, port) for port in (OPEN_PORT, CLOSED_PORT) if route.is_dns]
     ports = [
-        {"name": f"{one.protocol.lower()}-{one.port}", "protocol": one.protocol, "port": one.port, "targetPort": one.at}
-        for one in (*route.ports, *gate)
+        {"name": f"{port.protocol.lower()}-{port.port}", "protocol": port.protocol, "port": port.port, "targetPort": port.at}
+        for port in (*route.ports, *gate)
     ]
     return {
         "metadata": {"name": service_name(route), "labels": {ROLE: PodRole.GATEWAY.value}},

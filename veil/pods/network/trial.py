@@ -1,4 +1,4 @@
-"""Tries whether the cluster enforces NetworkPolicies: many accept them and enforce none.
+"""Tests whether the cluster enforces NetworkPolicies: many accept them and enforce none.
 
 One pod listens at three ports. A second one may connect to all, and has to succeed. A third has the rules of a stranger's
 Instance, and one port each that both ends allow, that its own policy forbids, and that the listener's forbids. It has to get
@@ -41,7 +41,7 @@ DEADLINE_S = 180
 """How long a whole trial may take, with the download of Veil's image to a machine that lacks it."""
 
 REQUESTS = {"cpu": "100m", "memory": "128Mi"}
-"""A pod of the trial needs less, but a LimitRange may have a minimum."""
+"""What a pod of the trial requests. It needs less, but a LimitRange may have a minimum."""
 
 LOOK_S = 0.3
 PART = "veil.dev/trial"
@@ -57,7 +57,7 @@ _OWN_ALONE = "only this operator's instances run here"
 
 
 class TrialVerdict(NamedTuple):
-    """Holds the words of the node's condition ``Isolated``. They name no machine and no address."""
+    """Holds the status, reason and message of the node's condition ``Isolated``. They name no machine and no address."""
 
     well: bool
     reason: str
@@ -90,7 +90,7 @@ NOT_FINISHED = TrialVerdict(
 
 
 class PolicyTrial:
-    """Knows whether strangers' Instances are kept apart here. :meth:`run` has to run, and calls ``on_change`` with news."""
+    """Knows whether other operators' Instances are isolated here. :meth:`run` has to run, and calls ``on_change`` on a change."""
 
     def __init__(
         self,
@@ -115,14 +115,16 @@ class PolicyTrial:
         """Tries again and again until it is cancelled. A trial that does not finish leaves an earlier verdict in force."""
         backoff = Backoff(*FAILED_S, random=self._random)
         while True:
-            found = await self.try_once()
-            if found != self.verdict and (found != NOT_FINISHED or self.verdict == UNTRIED):
-                log.log(logging.INFO if found.well else logging.WARNING, "%s", found.message or "NetworkPolicies are enforced")
-                self.verdict = found
+            verdict = await self.try_once()
+            if verdict != self.verdict and (verdict != NOT_FINISHED or self.verdict == UNTRIED):
+                log.log(
+                    logging.INFO if verdict.well else logging.WARNING, "%s", verdict.message or "NetworkPolicies are enforced"
+                )
+                self.verdict = verdict
                 self._on_change()
-            if found.well:
+            if verdict.well:
                 backoff.worked()
-            await asyncio.sleep(PASSED_S if found.well else backoff.failed())
+            await asyncio.sleep(PASSED_S if verdict.well else backoff.failed())
 
     async def try_once(self) -> TrialVerdict:
         """Runs one trial, and deletes its objects and those of trials that were interrupted."""
@@ -130,17 +132,17 @@ class PolicyTrial:
             await self._clear()
             try:
                 async with asyncio.timeout(DEADLINE_S):
-                    found = await self._try(f"veil-trial-{self._random.bytes(4).hex()}")
+                    verdict = await self._run_trial(f"veil-trial-{self._random.bytes(4).hex()}")
             except TimeoutError:
                 log.warning("the pods of the trial did not end in %d s: %s", DEADLINE_S, await self._waiting())
-                found = NOT_FINISHED
+                verdict = NOT_FINISHED
             await self._clear()
         except VeilError as error:
             log.warning("NetworkPolicies cannot be tried: %s", error.message)
             return NOT_FINISHED
-        return found
+        return verdict
 
-    async def _try(self, trial: str) -> TrialVerdict:
+    async def _run_trial(self, trial: str) -> TrialVerdict:
         listener, free, confined = names = [f"{trial}-{part}" for part in ("listener", "free", "confined")]
         for policy in trial_policies(listener, free, confined, self._outside):
             await self._namespace.create(NETWORK_POLICIES, policy)
@@ -151,13 +153,13 @@ class PolicyTrial:
         await self._start(free, ["expect", str(SETTLE_S), *(f"{knock.OPEN}={place}" for place in ports.values())])
         await self._start(confined, ["expect", str(SETTLE_S), f"{knock.OPEN}={ports[ALLOWED]}", *closed])
         ends = await self._until([free, confined], _ending)
-        places = await self._until(names, lambda pod: [pod["status"].get(field, "") for field in ("podIP", "hostIP")])
-        found = judge(*ends, addresses=[one for of in places for one in of if one], outside=self._outside)
-        if not found.well:
+        ips_by_pod = await self._until(names, lambda pod: [pod["status"].get(field, "") for field in ("podIP", "hostIP")])
+        verdict = judge(*ends, addresses=[ip for ips in ips_by_pod for ip in ips if ip], outside=self._outside)
+        if not verdict.well:
             log.info("the trial's pods ended with %s", [(end["exitCode"], end.get("message", "")) for end in ends])
         elif self._settings.image_pull_secrets or self._settings.gate_image:
             return await self._try_gate(f"{trial}-gate")
-        return found
+        return verdict
 
     async def _start(self, name: str, arguments: Sequence[str]) -> None:
         await self._namespace.create(PODS, trial_pod(name, arguments, self._settings))
@@ -168,16 +170,16 @@ class PolicyTrial:
         beside = {"labelSelector": {"matchLabels": {ROLE: PodRole.TRIAL.value}}, "topologyKey": "kubernetes.io/hostname"}
         pod["spec"]["affinity"] = {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [beside]}}
         await self._namespace.create(PODS, pod)
-        (found,) = await self._until([name], _gate_verdict)
-        return found
+        (verdict,) = await self._until([name], _gate_verdict)
+        return verdict
 
     async def _until(self, names: Sequence[str], look: Callable[[Obj], T | None]) -> list[T]:
         """Returns what ``look`` finds in each of these pods, once it finds something in all."""
         while True:
             pods = {pod["metadata"]["name"]: pod for pod in await self._pods()}
-            found = [seen for name in names if name in pods and (seen := look(pods[name]))]
-            if len(found) == len(names):
-                return found
+            results = [result for name in names if name in pods and (result := look(pods[name]))]
+            if len(results) == len(names):
+                return results
             await asyncio.sleep(LOOK_S)
 
     async def _pods(self) -> list[Obj]:
@@ -186,9 +188,11 @@ class PolicyTrial:
     async def _waiting(self) -> str:
         """Returns the reasons why the pods wait, such as Unschedulable or ErrImagePull."""
         statuses = [pod["status"] for pod in await self._pods()]
-        said = [one for status in statuses for one in status.get("conditions", ())]
-        said += [one["state"].get("waiting", {}) for status in statuses for one in status.get("containerStatuses", ())]
-        return ", ".join(sorted({one["reason"] for one in said if one.get("reason")})) or "no reason given"
+        states = [condition for status in statuses for condition in status.get("conditions", ())]
+        states += [
+            container["state"].get("waiting", {}) for status in statuses for container in status.get("containerStatuses", ())
+        ]
+        return ", ".join(sorted({state["reason"] for state in states if state.get("reason")})) or "no reason given"
 
     async def _clear(self) -> None:
         for resource in (PODS, NETWORK_POLICIES):
@@ -204,7 +208,7 @@ def trial_pod(name: str, arguments: Sequence[str], settings: KubernetesSettings,
     }
     spec = {
         "containers": [container],
-        "imagePullSecrets": [{"name": one} for one in settings.image_pull_secrets if own],
+        "imagePullSecrets": [{"name": secret} for secret in settings.image_pull_secrets if own],
         "restartPolicy": "Never",
         "activeDeadlineSeconds": DEADLINE_S,
         "terminationGracePeriodSeconds": 0,
@@ -232,12 +236,12 @@ def trial_policies(listener: str, free: str, confined: str, outside: OutsideRule
 def judge(free: Obj, confined: Obj, *, addresses: Sequence[str], outside: OutsideRules) -> TrialVerdict:
     """Returns the verdict from how the two pods' containers ended, and the addresses of the pods and their machines. Pure."""
     closed = outside.all_closed
-    if not all(any(one in network for network in closed) for one in map(ip_address, addresses) if one.version == 4):
+    if not all(any(address in network for network in closed) for address in map(ip_address, addresses) if address.version == 4):
         return PUBLIC_ADDRESSES
     if free["exitCode"] == confined["exitCode"] == 0:
         return ENFORCED
-    reached = [one for one in confined.get("message", "").split() if one.startswith(f"{knock.CLOSED}=")]
-    if any(one.endswith((f":{NO_INGRESS}", f":{NO_EGRESS}", f":{KUBELET_PORT}")) for one in reached):
+    reached = [target for target in confined.get("message", "").split() if target.startswith(f"{knock.CLOSED}=")]
+    if any(target.endswith((f":{NO_INGRESS}", f":{NO_EGRESS}", f":{KUBELET_PORT}")) for target in reached):
         return NOT_ENFORCED
     return PUBLIC_ADDRESSES if reached else NOT_FINISHED
 
@@ -247,11 +251,11 @@ def _metadata(name: str) -> Obj:
 
 
 def _ending(pod: Obj) -> Obj | None:
-    return next((one["state"].get("terminated") for one in pod["status"].get("containerStatuses", ())), None)
+    return next((container["state"].get("terminated") for container in pod["status"].get("containerStatuses", ())), None)
 
 
 def _gate_verdict(pod: Obj) -> TrialVerdict | None:
     if ending := _ending(pod):
         return NO_GATE if ending["exitCode"] else ENFORCED
-    reasons = {one["state"].get("waiting", {}).get("reason") for one in pod["status"].get("containerStatuses", ())}
+    reasons = {container["state"].get("waiting", {}).get("reason") for container in pod["status"].get("containerStatuses", ())}
     return NO_GATE if reasons & NO_IMAGE else None

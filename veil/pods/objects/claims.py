@@ -1,7 +1,7 @@
 """Writes the PersistentVolumeClaims of an Instance.
 
-A claim's name is a digest of the place that its data has on a machine. That place has the namespace and the uid of the workload,
-or of Veil's own claim, in it: no other workload can name it, and the next generation finds it again.
+A claim's name is a digest of the path that its data would have on a machine. That path includes the namespace and the uid of the
+workload, or of Veil's own claim: no other workload can name it, and the next generation finds it again.
 """
 
 import hashlib
@@ -15,7 +15,7 @@ from veil.settings.groups import KubernetesSettings
 from veil.types import Obj
 
 DATA_FOLDER = "data"
-"""Containers see this folder of a claim. It is empty at first, where the top of a new file system has lost+found."""
+"""Containers see this folder of a claim. It is empty at first, whereas the top of a new file system has lost+found."""
 
 CLAIMS_GROUP = 65533
 """A pod whose template has no fsGroup gets this one for its claims: a new file system is writable for root alone."""
@@ -33,7 +33,11 @@ def name_for(path: str) -> str:
 
 def is_replicas_own(volume: Volume, desired: DesiredInstance) -> bool:
     """True for a claim that belongs to the replica's number. Any number of Instances may name one of the others."""
-    return any(one["name"] == volume.name and "name" not in one["claim"] for one in desired.spec["volumes"] if "claim" in one)
+    return any(
+        declared["name"] == volume.name and "name" not in declared["claim"]
+        for declared in desired.spec["volumes"]
+        if "claim" in declared
+    )
 
 
 def claims_of(volumes: Iterable[Volume], settings: KubernetesSettings) -> tuple[Obj, ...]:

@@ -49,7 +49,7 @@ def controller_of(
 
 
 def _name(desired: DesiredInstance, plan: InstancePlan) -> str:
-    """A replica with data of its own has one name in all generations.
+    """Returns the controller's name. For a replica with data of its own, it is the same in all generations.
 
     Without ``hostnameOverride`` that name is its host's, and databases find their data by it. Its generations follow each other,
     so they never need the name at once.

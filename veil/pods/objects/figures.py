@@ -9,19 +9,21 @@ from veil.wire.objects import MEMORY_DEFAULT_BYTES
 
 
 def resources_of(together: Sequence[ContainerResources], *, gpu_resource: str = "") -> Obj:
-    """Returns the ``resources`` of a container that has what those ``together`` ask for. Without a resource it has no GPU.
+    """Returns the ``resources`` of a container that has what those ``together`` ask for.
+
+    Without a ``gpu_resource`` it has no GPU.
 
     Each request is named, also where it is 0: a quota refuses a pod that leaves one out. A limit is the same figure, and is
     absent where one of them asks for none. The request is then that one's: a LimitRange's default limit has to cover it.
     """
-    cpu, disk = [one.cpu_milli for one in together], [one.disk_bytes for one in together]
-    memory = [one.memory_bytes for one in together]
+    cpu, disk = [container.cpu_milli for container in together], [container.disk_bytes for container in together]
+    memory = [container.memory_bytes for container in together]
     requests = {
         "cpu": format_cpu(sum(cpu) if all(cpu) else 0),
         "memory": format_bytes(sum(memory) if all(memory) else MEMORY_DEFAULT_BYTES),
         "ephemeral-storage": format_bytes(sum(disk) if all(disk) else 0),
     }
-    limits = {name: requests[name] for name, asked in zip(requests, (cpu, memory, disk), strict=True) if all(asked)}
-    count = sum(one.gpu_count for one in together)
+    limits = {name: requests[name] for name, amounts in zip(requests, (cpu, memory, disk), strict=True) if all(amounts)}
+    count = sum(container.gpu_count for container in together)
     gpus = {gpu_resource: str(count)} if gpu_resource and count else {}
     return {"requests": requests | gpus, "limits": limits | gpus}

@@ -1,7 +1,8 @@
 """Decides from where a kubelet fetches an Instance's images, and with which logins.
 
 A kubelet pulls from inside of the organisation's network, with the machine's identity, and keeps images that others fetched with
-their logins. So a stranger's images come only from registries that are known by name, and the registry is asked at every start.
+their logins. So other operators' images come only from registries that are known by name, and the registry is asked at every
+start.
 """
 
 import json
@@ -58,9 +59,10 @@ def _policy(reference: ImageReference, asked: PullPolicy | None, *, own: bool) -
 def login_file(plan: InstancePlan) -> bytes | None:
     """Returns the Instance's logins for its images, as a kubelet reads them; None where the namespace's own logins apply.
 
-    A stranger always gets a file, even an empty one: Kubernetes adds the service account's logins to a pod that names none.
+    Another operator's Instance always gets a file, even an empty one: Kubernetes adds the service account's logins to a pod that
+    names none.
 
-    Raises ImageUnavailable for logins of no use, Forbidden for an identity token.
+    Raises ImageUnavailable for unusable logins, Forbidden for an identity token.
     """
     auths = dict(_auths(plan))
     return json.dumps({"auths": auths}, sort_keys=True).encode() if auths or not plan.own else None

@@ -69,9 +69,16 @@ def _objects(desired: DesiredInstance, plan: InstancePlan, surroundings: PodSurr
 
 
 def _check_own_claims(desired: DesiredInstance, claims: list[Volume]) -> None:
-    """The node has accepted the sealed figures, not the template, and the operator pays for each claim at its full size."""
-    asked = [one["claim"]["size"] for one in desired.spec.get("volumes") or () if one["name"] in {it.name for it in claims}]
-    if sum(map(parse_bytes, asked)) > desired.resources.data_bytes:
+    """Raises Forbidden if the claims exceed what the node has accepted, and Unavailable while the workload's uid is unknown.
+
+    The node has accepted the sealed figures, not the template, and the operator pays for each claim at its full size.
+    """
+    sizes = [
+        volume["claim"]["size"]
+        for volume in desired.spec.get("volumes") or ()
+        if volume["name"] in {claim.name for claim in claims}
+    ]
+    if sum(map(parse_bytes, sizes)) > desired.resources.data_bytes:
         raise Forbidden("the template's claims are larger than what this node has accepted", hint="apply the manifest again")
     if claims and not desired.uid:
         raise Unavailable("the workload's uid, which names its claims, is unknown", hint="wait until the node has read the chain")
@@ -79,5 +86,7 @@ def _check_own_claims(desired: DesiredInstance, claims: list[Volume]) -> None:
 
 def _beside_pods_with(labels: dict[str, str]) -> Obj:
     """Returns the affinity that puts all pods of a shared claim on one machine, which alone can have it attached."""
-    terms = [{"labelSelector": {"matchLabels": dict([one])}, "topologyKey": "kubernetes.io/hostname"} for one in labels.items()]
+    terms = [
+        {"labelSelector": {"matchLabels": dict([label])}, "topologyKey": "kubernetes.io/hostname"} for label in labels.items()
+    ]
     return {"affinity": {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": terms}}} if terms else {}

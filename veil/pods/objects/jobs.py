@@ -1,4 +1,4 @@
-"""Says how a Job tries work again, as near to a machine's way as Kubernetes comes.
+"""Sets how a Job retries failed work, as close as Kubernetes allows to what a node on a single machine does.
 
 A machine restarts a container in its place. A Job does so only with the policy OnFailure, under which it knows no exit codes,
 counts a drain as a failure, and deletes the pod with its log at the limit. So that policy serves only work that is tried without
@@ -26,24 +26,27 @@ def tries_of(template: Mapping[str, Any], plan: InstancePlan) -> tuple[RestartPo
     fields: Obj = {"backoffLimit": WITHOUT_END if is_endless else plan.restarts_max or 0, "podReplacementPolicy": "Failed"}
     if plan.deadline_s:
         fields["activeDeadlineSeconds"] = plan.deadline_s
-    exit_rules = [written for rule in exit_rules_of(template) if (written := _exit_rule(rule))]
+    exit_rules = [job_rule for rule in exit_rules_of(template) if (job_rule := _exit_rule(rule))]
     if is_endless and not exit_rules:
         return RestartPolicy.ON_FAILURE, fields
     return RestartPolicy.NEVER, fields | {"podFailurePolicy": {"rules": [_drain_rule(plan), *exit_rules]}}
 
 
 def _drain_rule(plan: InstancePlan) -> Obj:
-    """A drain is no failure, unless the template says that it counts. The rule is first: a killed program has an exit code."""
-    said = next((rule.says for rule in plan.failure_rules if not rule.codes), Says.IGNORE)
-    action = Says.IGNORE if said is Says.IGNORE else Says.COUNT
+    """Returns the rule by which a drain is no failure, unless the template says that it counts.
+
+    It has to be the first rule, because a killed program has an exit code too.
+    """
+    template_action = next((rule.says for rule in plan.failure_rules if not rule.codes), Says.IGNORE)
+    action = Says.IGNORE if template_action is Says.IGNORE else Says.COUNT
     return {"action": action.value, "onPodConditions": [{"type": "DisruptionTarget", "status": "True"}]}
 
 
 def _exit_rule(rule: Rule) -> Obj:
-    """Returns nothing for a rule that no failure can meet."""
+    """Returns the Job's rule about exit codes; an empty one for a rule that no failure can meet."""
     codes = sorted(rule.codes.intersection(EXIT_CODES))
     if not codes and not rule.others:
         return {}
-    named = {"containerName": rule.container} if rule.container else {}
-    on = {**named, "operator": "NotIn" if rule.others else "In", "values": codes or [0]}
-    return {"action": rule.says.value, "onExitCodes": on}
+    container = {"containerName": rule.container} if rule.container else {}
+    on_exit_codes = {**container, "operator": "NotIn" if rule.others else "In", "values": codes or [0]}
+    return {"action": rule.says.value, "onExitCodes": on_exit_codes}

@@ -30,8 +30,8 @@ def plan_for_pod(desired: DesiredInstance, node: str) -> InstancePlan:
         network_home=nowhere,
         claims_home=Path(home_name(desired.key.object_id, desired.uid, desired.line)),
     )
-    told = {name: _or_assumed(asked.get(name, ContainerResources())) for name in _names(desired)}
-    plan = plan_instance(replace(desired, resources=structs.replace(desired.resources, containers=told)), surroundings)
+    with_assumed = {name: _or_assumed(asked.get(name, ContainerResources())) for name in _names(desired)}
+    plan = plan_instance(replace(desired, resources=structs.replace(desired.resources, containers=with_assumed)), surroundings)
     if plan.datasets:
         raise InvalidInput("a pod cannot have a dataset", hint="run it on a node with containerd that offers the dataset")
     memory = [asked.get(planned.name, ContainerResources()).memory_bytes for planned in plan.lasting]
@@ -44,7 +44,10 @@ def _names(desired: DesiredInstance) -> set[str]:
     values = [str(entry.get("value", "")) for container in containers for entry in container.get("env") or ()]
     for volume in desired.spec.get("volumes") or ():
         values += map(str, ((volume.get("secret") or {}).get(OWN_FIELDS) or {}).values())
-    return {*(str(one["name"]) for one in containers), *(name for value in values for name in _ASKED_ABOUT.findall(value))}
+    return {
+        *(str(container["name"]) for container in containers),
+        *(name for value in values for name in _ASKED_ABOUT.findall(value)),
+    }
 
 
 def _or_assumed(asked: ContainerResources) -> ContainerResources:

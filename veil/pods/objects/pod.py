@@ -34,7 +34,7 @@ _LOST = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PodWriter:
-    """Writes one pod, and adds what must not stand in it to ``values``."""
+    """Writes one pod, and adds what must not appear in it to ``values``."""
 
     desired: DesiredInstance
     plan: InstancePlan
@@ -52,8 +52,8 @@ class PodWriter:
         containers = zip(plan.containers, template["containers"], strict=True)
         spec = {
             **self._runtime_class(),
-            "initContainers": [self._container(planned, given, volumes) for planned, given in inits],
-            "containers": [self._container(planned, given, volumes) for planned, given in containers],
+            "initContainers": [self._container(planned, declared, volumes) for planned, declared in inits],
+            "containers": [self._container(planned, declared, volumes) for planned, declared in containers],
             "volumes": volumes.all(),
             "imagePullSecrets": [{"name": logins}] if logins else [],
             "hostname": plan.containers[0].spec.hostname.partition(".")[0],  # a subdomain would show the cluster's own namespace
@@ -78,17 +78,20 @@ class PodWriter:
         return min(self.plan.grace_s, int(self.surroundings.grace_max_s))
 
     def _runtime_class(self) -> Obj:
-        asked, offered = class_of(self.desired.spec), self.surroundings.settings.runtime_classes or ((RUNC, ""),)
-        found = next((of_cluster for name, of_cluster in offered if asked in ("", name)), None)
-        if found is None:
+        wanted, offered = class_of(self.desired.spec), self.surroundings.settings.runtime_classes or ((RUNC, ""),)
+        class_name = next((cluster_name for name, cluster_name in offered if wanted in ("", name)), None)
+        if class_name is None:
             raise Forbidden(
                 "this node does not offer the template's runtime class",
                 hint="its operator lists runtime classes in VEIL_KUBERNETES_RUNTIME_CLASSES",
             )
-        return {"runtimeClassName": found} if found else {}
+        return {"runtimeClassName": class_name} if class_name else {}
 
     def _pod_security(self) -> Obj:
-        """An fsGroup makes a kubelet change the modes of all files, so a pod has one only for claims or by podRules."""
+        """Returns the pod's ``securityContext``.
+
+        An fsGroup makes a kubelet change the modes of all files, so a pod has one only for claims or by podRules.
+        """
         fields: Obj = {
             "seccompProfile": {"type": "RuntimeDefault"},
             "supplementalGroups": list(dict.fromkeys(self.plan.containers[0].spec.groups)),
@@ -99,7 +102,7 @@ class PodWriter:
             fields |= {"fsGroup": group, "fsGroupChangePolicy": "OnRootMismatch"}
         return fields
 
-    def _container(self, planned: Planned, given: Mapping[str, Any], volumes: PodVolumes) -> Obj:
+    def _container(self, planned: Planned, declared: Mapping[str, Any], volumes: PodVolumes) -> Obj:
         if not is_label(planned.name):
             raise ValueError("a container's name is invalid")
         spec, surroundings = planned.spec, self.surroundings
@@ -107,29 +110,34 @@ class PodWriter:
         fields = {
             "name": planned.name,
             **image_of(planned, self.surroundings.pins, own=self.plan.own),
-            "command": words_of(given.get("command") or (), spec.env, as_kubelet=expands_as_kubelet(self.desired.spec)),
-            "args": words_of(given.get("args") or (), spec.env, as_kubelet=expands_as_kubelet(self.desired.spec)),
+            "command": words_of(declared.get("command") or (), spec.env, as_kubelet=expands_as_kubelet(self.desired.spec)),
+            "args": words_of(declared.get("args") or (), spec.env, as_kubelet=expands_as_kubelet(self.desired.spec)),
             "workingDir": spec.workdir,
             "env": env_of(planned, self.values, node_address=node_address),
             "resources": self._resources(planned),
-            "volumeMounts": volumes.mounts_of(given),
+            "volumeMounts": volumes.mounts_of(declared),
             "securityContext": _security(planned),
         }
         if planned.init and not planned.sidecar:
             return fields
         fields |= probes_and_hooks(planned, grace_s=self._grace_s, grace_max_s=int(surroundings.grace_max_s))
-        return fields | {"ports": _ports(given)} | ({"restartPolicy": "Always"} if planned.sidecar else {})
+        return fields | {"ports": _ports(declared)} | ({"restartPolicy": "Always"} if planned.sidecar else {})
 
     def _resources(self, planned: Planned) -> Obj:
-        """An init container that is no sidecar gets what the containers have together, so it adds nothing to the pod's sum."""
-        asked = self.desired.resources.containers
+        """Returns a container's ``resources``.
+
+        An init container that is no sidecar gets what the containers have together, so it adds nothing to the pod's sum.
+        """
+        resources = self.desired.resources.containers
         if planned.init and not planned.sidecar:
-            return resources_of([asked.get(one.name, ContainerResources()) for one in self.plan.containers])
-        return resources_of([asked.get(planned.name, ContainerResources())], gpu_resource=self.surroundings.settings.gpu_resource)
+            return resources_of([resources.get(container.name, ContainerResources()) for container in self.plan.containers])
+        return resources_of(
+            [resources.get(planned.name, ContainerResources())], gpu_resource=self.surroundings.settings.gpu_resource
+        )
 
 
 def _aliases(template: Mapping[str, Any]) -> list[Obj]:
-    """Kubernetes wants each address once, and names in lower case."""
+    """Returns the pod's ``hostAliases``. Kubernetes wants each address once, and names in lower case."""
     names: dict[str, list[str]] = {}
     for alias in template.get("hostAliases") or ():
         names.setdefault(str(ip_address(str(alias["ip"]))), []).extend(str(name).lower() for name in alias["hostnames"])
@@ -142,8 +150,8 @@ def _searching_in_lower_case(spec: Obj) -> Obj:
 
 
 def _ports(container: Mapping[str, Any]) -> list[Obj]:
-    listed = {(int(port["containerPort"]), port.get("protocol") == "UDP") for port in container.get("ports") or ()}
-    return [{"containerPort": number, "protocol": "UDP" if is_udp else "TCP"} for number, is_udp in sorted(listed)]
+    ports = {(int(port["containerPort"]), port.get("protocol") == "UDP") for port in container.get("ports") or ()}
+    return [{"containerPort": number, "protocol": "UDP" if is_udp else "TCP"} for number, is_udp in sorted(ports)]
 
 
 def _security(planned: Planned) -> Obj:

@@ -33,7 +33,7 @@ def _probe(check: Check, probe: Probe, grace_max_s: int) -> Obj:
 
 
 def _hook(action: HookAction, grace_s: int) -> Obj:
-    """Returns nothing for a sleep of no time. Kubernetes refuses one that is longer than the grace period."""
+    """Returns a hook's handler; an empty one for a sleep of 0 s. A sleep is cut to the grace period, as Kubernetes demands."""
     if not isinstance(action, SleepAction):
         return _handler(action)
     seconds = min(action.seconds, grace_s)

@@ -25,7 +25,7 @@ _NEVER_GIVEN: dict[str, str] = {
 def refusal(needs: MachineNeeds, settings: KubernetesSettings, *, own: bool = False, registry_hosts: Collection[str] = ()) -> str:
     """Returns the first thing that the replica asks for and cannot have here; empty if it can run.
 
-    ``own``: its namespace is the operator's. ``registry_hosts``: VEIL_REGISTRY_HOSTS. The words quote nothing of the template.
+    ``own``: its namespace is the operator's. ``registry_hosts``: VEIL_REGISTRY_HOSTS. The text quotes nothing of the template.
     """
     return next(_lacking(needs, settings, own, registry_hosts), "")
 
@@ -37,8 +37,8 @@ def gives_gpus(wish: GpuWish, settings: KubernetesSettings) -> bool:
 
 
 def _lacking(needs: MachineNeeds, settings: KubernetesSettings, own: bool, registry_hosts: Collection[str]) -> Iterator[str]:
-    of_machines = {"a hostPort": needs.ports, "a hostPath volume": needs.directories, "an nfs volume": needs.nfs}
-    yield from (words for words, asked in of_machines.items() if asked)
+    machine_features = {"a hostPort": needs.ports, "a hostPath volume": needs.directories, "an nfs volume": needs.nfs}
+    yield from (description for description, is_needed in machine_features.items() if is_needed)
     yield from needs.shared
     for feature in needs.features:
         if feature == Feature.CLAIMS:

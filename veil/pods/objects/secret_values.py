@@ -53,7 +53,9 @@ def data_for(running: Obj, wanted: Obj, values: Obj) -> dict[str, str]:
     present, by_key = _keys_by_use(wanted), dict[str, set[str | None]]()
     for use, key in _keys_by_use(running).items():
         by_key.setdefault(key, set()).add(present.get(use))
-    return {key: values["data"][new] for key, news in by_key.items() if len(news) == 1 for new in news if new is not None}
+    return {
+        key: values["data"][new] for key, new_keys in by_key.items() if len(new_keys) == 1 for new in new_keys if new is not None
+    }
 
 
 def _keys_by_use(controller: Obj) -> dict[tuple[str, ...], str]:

@@ -11,19 +11,22 @@ from veil.settings.groups import KubernetesSettings
 from veil.types import Obj
 
 HOSTNAME_OVERRIDE_SINCE = (1, 34)
-"""An older API server refuses the field. This one drops it unless its feature gate is set, which later ones have by default."""
+"""The first version that knows ``hostnameOverride``.
+
+An older API server refuses the field. This one drops it unless its feature gate is set, which later ones have by default.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PodSurroundings:
-    """What the node gives one Instance. Nothing of it comes from a template."""
+    """Holds what the node gives one Instance. Nothing of it comes from a template."""
 
     node: str
     """The name of the Veil node, never that of a machine."""
     settings: KubernetesSettings
     grace_max_s: float = GRACE_MAX_S
     registry_hosts: tuple[str, ...] = ()
-    """VEIL_REGISTRY_HOSTS."""
+    """The value of VEIL_REGISTRY_HOSTS."""
     pins: Mapping[ImageReference, str] = field(default_factory=dict)
     """The digests of the manifests that the node has read (:mod:`veil.pods.instances.image_pins`)."""
     with_network: Callable[[Obj], Obj] = dict

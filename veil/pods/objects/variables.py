@@ -15,13 +15,19 @@ from veil.runtime.isolation import VISIBLE_GPUS
 from veil.types import Obj
 
 ADDRESS = "VEIL_POD_ADDRESS"
-"""This variable holds the pod's address where another has it inside of a longer text. Those with a number hold that text."""
+"""This variable holds the pod's address where another variable has it inside a longer text.
 
-_OF_API_SERVER = (
+The variables of this name with a number after it hold the other parts of that text.
+"""
+
+_API_SERVER_VARIABLES = (
     *("KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_PORT", "KUBERNETES_SERVICE_PORT_HTTPS", "KUBERNETES_PORT"),
     *("KUBERNETES_PORT_443_TCP", "KUBERNETES_PORT_443_TCP_ADDR", "KUBERNETES_PORT_443_TCP_PORT", "KUBERNETES_PORT_443_TCP_PROTO"),
 )
-"""A kubelet sets these in every container that has no value for them. They are empty, so that no program asks that server."""
+"""A kubelet sets these in every container that has no value for them.
+
+Veil sets them empty, so that no program asks that server.
+"""
 
 _OWN, _NODE = addresses.FIELDS["status.podIP"], addresses.FIELDS["status.hostIP"]
 _NAME = re.compile(r"[ -<>-~]+")
@@ -29,43 +35,46 @@ _NAME = re.compile(r"[ -<>-~]+")
 
 
 def escaped(text: str) -> str:
-    """Returns what a kubelet makes into ``text`` again."""
+    """Returns ``text`` with each ``$`` doubled, which a kubelet undoes."""
     return text.replace("$", "$$")
 
 
 def env_of(planned: Planned, values: SecretValues, *, node_address: str | None) -> list[Obj]:
     """Returns a container's ``env``. ``node_address`` is None for an Instance without a network. Raises ValueError."""
-    given = {**dict.fromkeys(_OF_API_SERVER, ""), **planned.spec.env}
+    variables = {**dict.fromkeys(_API_SERVER_VARIABLES, ""), **planned.spec.env}
     if planned.gpus:
-        del given[VISIBLE_GPUS]  # the device plugin sets it
+        del variables[VISIBLE_GPUS]  # the device plugin sets it
     parts: dict[str, Obj] = {}
     entries = []
-    for name, text in given.items():
+    for name, text in variables.items():
         value = text.replace(_NODE, node_address or addresses.LOOPBACK.node)
         pieces = value.split(_OWN) if node_address else [value.replace(_OWN, addresses.LOOPBACK.own)]
         if not _NAME.fullmatch(name) or any("\0" in piece for piece in pieces):
             raise ValueError("a variable is invalid")
         entries.append({"name": name, **_source(pieces, values, parts)})
-    return [*({"name": name, **source} for name, source in parts.items()), *(one for one in entries if one["name"] not in parts)]
+    return [
+        *({"name": name, **source} for name, source in parts.items()),
+        *(entry for entry in entries if entry["name"] not in parts),
+    ]
 
 
 def _source(pieces: list[str], values: SecretValues, parts: dict[str, Obj]) -> Obj:
     """Returns the value that has the pod's address between ``pieces``, and adds the variables that it names to ``parts``."""
     address = {"valueFrom": {"fieldRef": {"apiVersion": "v1", "fieldPath": "status.podIP"}}}
     if len(pieces) == 1:
-        return _stored(pieces[0], values)
+        return _from_secret(pieces[0], values)
     if pieces == ["", ""]:
         return address
     parts[ADDRESS] = address
     references = []
     for piece in pieces:
         name = f"{ADDRESS}_{len(parts)}"
-        parts |= {name: _stored(piece, values)} if piece else {}
+        parts |= {name: _from_secret(piece, values)} if piece else {}
         references.append(f"$({name})" if piece else "")
     return {"value": f"$({ADDRESS})".join(references)}
 
 
-def _stored(text: str, values: SecretValues) -> Obj:
+def _from_secret(text: str, values: SecretValues) -> Obj:
     return {"valueFrom": {"secretKeyRef": {"name": values.name, "key": values.add(text.encode())}}} if text else {"value": ""}
 
 

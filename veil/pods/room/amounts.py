@@ -26,15 +26,15 @@ def amount(field: str, quantity: str) -> int:
 def each(combine: Callable[..., int], *figures: Figures) -> Figures:
     """Returns ``combine`` of the figures' CPU, of their memory, and so on."""
     return Figures(
-        cpu_milli=combine(*(one.cpu_milli for one in figures)),
-        memory_bytes=combine(*(one.memory_bytes for one in figures)),
-        disk_bytes=combine(*(one.disk_bytes for one in figures)),
-        gpu_count=combine(*(one.gpu_count for one in figures)),
+        cpu_milli=combine(*(operand.cpu_milli for operand in figures)),
+        memory_bytes=combine(*(operand.memory_bytes for operand in figures)),
+        disk_bytes=combine(*(operand.disk_bytes for operand in figures)),
+        gpu_count=combine(*(operand.gpu_count for operand in figures)),
     )
 
 
 def less(whole: Figures, part: Figures) -> Figures:
-    """Returns ``whole`` without ``part``, and 0 where that is more."""
+    """Returns ``whole`` without ``part``, and 0 where ``part`` is larger."""
     return whole.without(part)
 
 
@@ -48,27 +48,27 @@ def requests_of(spec: Obj, gpu_resource: str) -> Figures:
     That is its containers with the sidecars, or an init container with the sidecars before it if that is more, and the overhead
     of its runtime class. Source: `PodRequests` in k8s.io/component-helpers/resource.
     """
-    return _of_pod(spec, gpu_resource, "requests")
+    return _pod_total(spec, gpu_resource, "requests")
 
 
 def limits_of(spec: Obj, gpu_resource: str) -> Figures:
     """Returns what a quota on limits counts for a pod, summed as in :func:`requests_of`."""
-    return _of_pod(spec, gpu_resource, "limits")
+    return _pod_total(spec, gpu_resource, "limits")
 
 
-def _of_pod(spec: Obj, gpu_resource: str, side: str) -> Figures:
+def _pod_total(spec: Obj, gpu_resource: str, side: str) -> Figures:
     def read(quantities: Mapping[str, str] | None) -> Figures:
         names = resource_names(gpu_resource).items()
         return Figures(**{field: amount(field, (quantities or {}).get(name, "0")) for field, name in names})
 
-    def asked(container: Obj) -> Figures:
+    def figures_of(container: Obj) -> Figures:
         return read((container.get("resources") or {}).get(side))
 
     sidecars = starting = NOTHING
     for container in spec.get("initContainers") or ():
-        meanwhile = together((sidecars, asked(container)))
+        meanwhile = together((sidecars, figures_of(container)))
         starting = each(max, starting, meanwhile)
         if container.get("restartPolicy") == "Always":
             sidecars = meanwhile
-    running = together((sidecars, *map(asked, spec["containers"])))
+    running = together((sidecars, *map(figures_of, spec["containers"])))
     return together((each(max, starting, running), read(spec.get("overhead"))))

@@ -38,7 +38,7 @@ class HeldCapacity(PromisedCapacity):
 
     @property
     def is_current(self) -> bool:
-        """True while the node is in touch with the API server, so that :attr:`survey` is true."""
+        """True while the node is in touch with the API server, so that :attr:`survey` is up to date."""
         return not self._closed()
 
     @property

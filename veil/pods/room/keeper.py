@@ -18,19 +18,22 @@ from veil.settings.groups import KubernetesSettings
 from veil.types import NOTHING, Clock
 
 PERIOD_S = 1.0
-"""No change wakes the loop, so that Instances that start together cause one change of placeholders."""
+"""How often the keeper runs. No change wakes it, so that Instances that start together cause one change of placeholders."""
 
 UNSCHEDULABLE_S = 10.0
-"""A pod that finds no machine for so long disproves the placeholders that would hold it: their machine is cordoned or tainted.
+"""If a pod finds no machine for this long, the placeholders with room for it are useless: their machine is cordoned or tainted.
 
 A pod that waits for its claim is unschedulable for a shorter time.
 """
 
 ENDED_PAUSE_S = 10.0
-"""A kubelet that refuses or evicts a placeholder would do the same to its successor at once."""
+"""How long no placeholder is made after one has ended.
+
+A kubelet that refuses or evicts a placeholder would do the same to its successor at once.
+"""
 
 TROUBLE_S = 30.0
-"""Trouble is reported when it lasts. A quota refuses pods until it has noticed that others are gone."""
+"""How long trouble has to last before it is reported. A quota refuses pods until it has noticed that others are gone."""
 
 NO_QUOTA = "no ResourceQuota gives CPU and memory to the Instances' PriorityClass, so this node offers nothing"
 REFUSED = "the cluster refuses placeholders, so this node offers less than its quota"
@@ -46,7 +49,7 @@ class PlaceholderKeeper:
         self._clock = clock
         self._settings = settings
         self._disproves_s: dict[str, float] = {}
-        """When each unschedulable pod disproves placeholders, by its uid. It does so once."""
+        """When each unschedulable pod marks placeholders as useless, by its uid. It does so once."""
         self._paused_until_s = -math.inf
         self._trouble = ""
         self._trouble_since_s = 0.0
@@ -64,21 +67,21 @@ class PlaceholderKeeper:
         """Brings the placeholders in line with the quota's rest. Raises RuntimeUnavailable."""
         if not self._capacity.is_current:
             return
-        seen, now_s = self._capacity.survey, self._clock.monotonic_s()
-        states = {one.state for one in seen.placeholders}
+        survey, now_s = self._capacity.survey, self._clock.monotonic_s()
+        states = {placeholder.state for placeholder in survey.placeholders}
         if PlaceholderState.ENDED in states:
             self._paused_until_s = now_s + ENDED_PAUSE_S
         is_paused = now_s < self._paused_until_s
         trouble = NOT_STARTING if states & {PlaceholderState.ENDED, PlaceholderState.CANNOT_START} else ""
-        steps = self._plan(seen, now_s)
+        steps = self._plan(survey, now_s)
         try:
-            for one in steps.remove:
+            for placeholder in steps.remove:
                 with suppress(Conflict):
-                    await self._namespace.delete(PODS, one.name, uid=one.uid, grace_s=0)
+                    await self._namespace.delete(PODS, placeholder.name, uid=placeholder.uid, grace_s=0)
             for name, figures in ({} if is_paused else steps.add).items():
                 with suppress(AlreadyExists):
                     await self._namespace.create(PODS, placeholder_pod(name, figures, self._settings))
-        except (Forbidden, InvalidInput, NotFound, Conflict):  # their words have the quota's figures
+        except (Forbidden, InvalidInput, NotFound, Conflict):  # their messages have the quota's figures
             trouble = REFUSED
         # Between two placeholders that end there is none, or one that is starting.
         if trouble or now_s >= self._paused_until_s + ENDED_PAUSE_S:
@@ -86,19 +89,21 @@ class PlaceholderKeeper:
                 self._trouble_since_s = now_s
             self._trouble = trouble
 
-    def _plan(self, seen: RoomSurvey, now_s: float) -> PlaceholderPlan:
+    def _plan(self, survey: RoomSurvey, now_s: float) -> PlaceholderPlan:
         use = self._capacity.use()
-        wanted = seen.quota.rest(use.landed)
-        size, most = size_of(seen.quota.rest(NOTHING))
+        wanted = survey.quota.rest(use.landed)
+        size, most = size_of(survey.quota.rest(NOTHING))
         if self._capacity.off_duty:
             wanted = each(min, wanted, use.waiting)
-        most = seen.quota.placeholders_within(most, use.count)
-        return plan(seen.placeholders, less(wanted, use.nominated), size=size, most=most, useless=self._disproved(seen, now_s))
+        most = survey.quota.placeholders_within(most, use.count)
+        return plan(
+            survey.placeholders, less(wanted, use.nominated), size=size, most=most, useless=self._disproved(survey, now_s)
+        )
 
-    def _disproved(self, seen: RoomSurvey, now_s: float) -> set[str]:
+    def _disproved(self, survey: RoomSurvey, now_s: float) -> set[str]:
         """Returns the machines whose placeholders hold enough for a pod that the scheduler does not put there."""
-        stuck = [pod for pod in seen.instances if pod.is_unschedulable]
+        stuck = [pod for pod in survey.instances if pod.is_unschedulable]
         self._disproves_s = {pod.uid: self._disproves_s.get(pod.uid, now_s + UNSCHEDULABLE_S) for pod in stuck}
         due = [pod for pod in stuck if now_s >= self._disproves_s[pod.uid]]
         self._disproves_s |= {pod.uid: math.inf for pod in due}
-        return {machine for pod in due for machine, held in seen.held().items() if fits(pod.figures, held)}
+        return {machine for pod in due for machine, held in survey.held().items() if fits(pod.figures, held)}

@@ -19,10 +19,10 @@ DISK_LIMIT_LEAST = "16Mi"
 def placeholder_pod(name: str, figures: Figures, settings: KubernetesSettings) -> Obj:
     """Returns a pod that asks for ``figures``, does nothing, and gives way at once. PodSecurity `restricted` admits it."""
     names = resource_names(settings.gpu_resource)
-    asked = {name: str(getattr(figures, field)) for field, name in names.items()} | {"cpu": f"{figures.cpu_milli}m"}
+    requests = {name: str(getattr(figures, field)) for field, name in names.items()} | {"cpu": f"{figures.cpu_milli}m"}
     least = LIMITS_LEAST | ({"ephemeral-storage": DISK_LIMIT_LEAST} if figures.disk_bytes else {})
-    gpus = asked.pop(settings.gpu_resource)
-    asked |= {settings.gpu_resource: gpus} if figures.gpu_count else {}
+    gpus = requests.pop(settings.gpu_resource)
+    requests |= {settings.gpu_resource: gpus} if figures.gpu_count else {}
     labels = {ROLE: PodRole.PLACEHOLDER.value}
     # An Instance needs its room on one machine, and the scheduler would spread the placeholders.
     together = {"labelSelector": {"matchLabels": labels}, "topologyKey": "kubernetes.io/hostname"}
@@ -31,7 +31,7 @@ def placeholder_pod(name: str, figures: Figures, settings: KubernetesSettings) -
         "image": settings.image,
         "imagePullPolicy": "IfNotPresent",
         "command": list(SLEEP),
-        "resources": with_limits(asked, least=least),
+        "resources": with_limits(requests, least=least),
         "securityContext": {"allowPrivilegeEscalation": False, "readOnlyRootFilesystem": True, "capabilities": {"drop": ["ALL"]}},
     }
     return {

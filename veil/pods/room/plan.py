@@ -9,7 +9,7 @@ from veil.pods.room.survey import PlaceholderPod, PlaceholderState
 from veil.types import NOTHING, Figures, together
 
 PLACEHOLDERS_MAX = 32
-"""Each placeholder takes an address and one of its machine's 110 places for pods."""
+"""The most placeholders. Each takes an address and one of its machine's 110 places for pods."""
 
 PARTS = (4, 16)
 """A quota is held in at least and at most so many parts. Smaller ones find room on fuller machines, and cost more pods."""
@@ -17,10 +17,13 @@ PARTS = (4, 16)
 PART_MIN_MILLI = 250
 
 SIZE_MAX = Figures(cpu_milli=2000, memory_bytes=8 << 30, disk_bytes=16 << 30, gpu_count=1)
-"""A placeholder fits on a small machine. So a large quota is held in part, and more of it as Instances take that."""
+"""The largest placeholder, which fits on a small machine.
+
+So a large quota is held in part, and more of it as Instances take that.
+"""
 
 SPARE = 4
-"""How many placeholders more than the quota has parts may hold what is left over between Instances."""
+"""How many placeholders there may be beyond the quota's parts. They hold what is left over between Instances."""
 
 NAMES = tuple(f"veil-room-{number}" for number in range(PLACEHOLDERS_MAX))
 """Fixed names keep a node whose view is a moment old from making a placeholder twice."""
@@ -54,36 +57,57 @@ def plan(
     Those that hold room stay where they can, because a new one may find none. ``useless``: machines whose placeholders are
     replaced.
     """
-    staying = [one for one in there if one.state is not PlaceholderState.LEAVES]
-    usable = [one for one in staying if one.state is not PlaceholderState.ENDED and one.machine not in useless]
+    staying = [placeholder for placeholder in there if placeholder.state is not PlaceholderState.LEAVES]
+    usable = [
+        placeholder
+        for placeholder in staying
+        if placeholder.state is not PlaceholderState.ENDED and placeholder.machine not in useless
+    ]
     gap, kept = replace(wanted, gpu_count=min(wanted.gpu_count, PLACEHOLDERS_MAX // 2)), list[PlaceholderPod]()
-    for one in _best_first(usable):
-        if len(kept) < most and fits(one.figures, gap):
-            kept.append(one)
-            gap = less(gap, one.figures)
+    for placeholder in _best_first(usable):
+        if len(kept) < most and fits(placeholder.figures, gap):
+            kept.append(placeholder)
+            gap = less(gap, placeholder.figures)
     if len(kept) == most and (small := _can_grow(kept, gap, size)):
         kept.remove(small)
         gap = together((gap, small.figures))
-    taken = {one.name for one in there if one in kept or one.state is PlaceholderState.LEAVES}
+    taken = {placeholder.name for placeholder in there if placeholder in kept or placeholder.state is PlaceholderState.LEAVES}
     add = {}
     for name in [name for name in NAMES if name not in taken][: most - len(kept)]:
         if (figures := each(min, size, gap)) != NOTHING:
             add[name] = figures
             gap = less(gap, figures)
-    return PlaceholderPlan(tuple(one for one in staying if one not in kept), add)
+    return PlaceholderPlan(tuple(placeholder for placeholder in staying if placeholder not in kept), add)
 
 
 def _best_first(placeholders: Sequence[PlaceholderPod]) -> list[PlaceholderPod]:
-    """Those on the machine that has most come first, because they make the largest offer."""
-    neighbours = Counter(one.machine for one in placeholders if one.machine)
+    """Sorts placeholders: those that hold room first, then those with GPUs, then those on the machine that has the most.
 
-    def worth(one: PlaceholderPod) -> tuple[bool, int, int, str, tuple[int, ...], str]:
-        holds = one.state is PlaceholderState.HOLDS
-        return (holds, one.figures.gpu_count, neighbours[one.machine], one.machine, astuple(one.figures), one.name)
+    Many on one machine make the largest offer.
+    """
+    neighbours = Counter(placeholder.machine for placeholder in placeholders if placeholder.machine)
+
+    def worth(placeholder: PlaceholderPod) -> tuple[bool, int, int, str, tuple[int, ...], str]:
+        holds = placeholder.state is PlaceholderState.HOLDS
+        return (
+            holds,
+            placeholder.figures.gpu_count,
+            neighbours[placeholder.machine],
+            placeholder.machine,
+            astuple(placeholder.figures),
+            placeholder.name,
+        )
 
     return sorted(placeholders, key=worth, reverse=True)
 
 
 def _can_grow(kept: Sequence[PlaceholderPod], gap: Figures, size: Figures) -> PlaceholderPod | None:
-    """Returns the least of the placeholders whose successor would hold some of ``gap`` besides."""
-    return next((one for one in reversed(kept) if not fits(each(min, size, together((one.figures, gap))), one.figures)), None)
+    """Returns the last of the ``kept`` placeholders whose replacement would also hold some of ``gap``."""
+    return next(
+        (
+            placeholder
+            for placeholder in reversed(kept)
+            if not fits(each(min, size, together((placeholder.figures, gap))), placeholder.figures)
+        ),
+        None,
+    )

@@ -16,7 +16,7 @@ PODS_FIELD = "pods"
 DISK_ANNOTATION = "veil.dev/ephemeral-storage"
 """A quota with a scope cannot name ephemeral storage, so the chart writes that figure here, in bytes."""
 _OTHER_SCOPES = {"NotTerminating", "NotBestEffort"}
-"""These scopes choose by something else than the PriorityClass, and choose Veil's pods."""
+"""These scopes do not select by PriorityClass, and match Veil's pods."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -26,7 +26,7 @@ class QuotaLine:
     field: str
     """A field of Figures, or PODS_FIELD."""
     room: int
-    """What it allows, less what pods take that are neither Instances nor placeholders."""
+    """What the quota allows, minus what the pods use that are neither Instances nor placeholders."""
     counts_instances: bool
     counts_placeholders: bool
 

@@ -52,12 +52,12 @@ class InstancePod:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RoomUse:
-    """Sums up what Instances take: of each one its promise, or what its pods ask for where that is more."""
+    """Sums up what Instances take: for each, what it was promised, or what its pods ask for where that is more."""
 
     landed: Figures
-    """Those that have a pod on a machine."""
+    """What the Instances take that have a pod on a machine."""
     waiting: Figures
-    """All others. Placeholders hold their room."""
+    """What all other Instances take. Placeholders hold their room."""
     nominated: Figures
     """The part of ``waiting`` for which placeholders are evicted already."""
     count: int
@@ -74,9 +74,9 @@ class RoomSurvey:
     def held(self) -> dict[str, Figures]:
         """Returns what the running placeholders of each machine hold together."""
         by_machine = defaultdict(list)
-        for one in self.placeholders:
-            if one.state is PlaceholderState.HOLDS:
-                by_machine[one.machine].append(one.figures)
+        for placeholder in self.placeholders:
+            if placeholder.state is PlaceholderState.HOLDS:
+                by_machine[placeholder.machine].append(placeholder.figures)
         return {machine: together(figures) for machine, figures in by_machine.items()}
 
     def use(self, promises: Mapping[Hashable, Figures]) -> RoomUse:
@@ -87,13 +87,13 @@ class RoomSurvey:
         landed, waiting, nominated = [], [], []
         for owner, pods in by_owner.items():
             promised = promises.get(owner, NOTHING)
-            coming = [pod.figures for pod in pods if not pod.has_machine]
-            there = [pod.figures for pod in pods if pod.has_machine]
-            if there:  # while it moves, it has a second pod
-                landed.append(each(max, promised, together(there)))
-                waiting += coming
+            unscheduled = [pod.figures for pod in pods if not pod.has_machine]
+            scheduled = [pod.figures for pod in pods if pod.has_machine]
+            if scheduled:  # while it moves, it has a second pod
+                landed.append(each(max, promised, together(scheduled)))
+                waiting += unscheduled
             else:
-                waiting.append(each(max, promised, together(coming)))
+                waiting.append(each(max, promised, together(unscheduled)))
             nominated += [pod.figures for pod in pods if pod.is_nominated]
         count = sum(len(pods) or 1 for pods in by_owner.values())
         return RoomUse(landed=together(landed), waiting=together(waiting), nominated=together(nominated), count=count)
@@ -136,7 +136,9 @@ def survey(pods: Iterable[Obj], quotas: Iterable[Obj], settings: KubernetesSetti
 
 def _placeholder(pod: Obj, figures: Figures) -> PlaceholderPod:
     metadata, status = metadata_of(pod), pod.get("status") or {}
-    waits_for = {(one.get("state") or {}).get("waiting", {}).get("reason") for one in status.get("containerStatuses") or ()}
+    waits_for = {
+        (container.get("state") or {}).get("waiting", {}).get("reason") for container in status.get("containerStatuses") or ()
+    }
     if metadata.get("deletionTimestamp"):
         state = PlaceholderState.LEAVES
     elif _has_ended(pod):
