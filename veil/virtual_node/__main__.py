@@ -34,7 +34,7 @@ log = logging.getLogger(__name__)
 
 
 async def _serve(settings: VirtualNodeSettings, client: ApiClient, veil: RemoteNamespace) -> None:
-    """The Node comes first: if a machine has its name, none of that machine's Pods is touched."""
+    """Runs all parts until SIGTERM. It registers the Node first, so that it touches no Pod of a real machine with that name."""
     service = await client.get(CORE_SERVICES, COMPONENT, settings.namespace)
     settings = replace(settings, link_host=service["spec"]["clusterIP"])
     cluster, context = OwnKubernetes(client, settings.node_name, SystemClock()), await server_context(client)

@@ -60,7 +60,7 @@ class OwnKubernetes:
         """When each Event was written, oldest first."""
 
     async def report(self, obj: Obj, reason: str, message: str, *, kind: str = "Pod", normal: bool = False) -> None:
-        """Writes an Event about ``obj``, unless it has a recent one with these words. A failure is only logged."""
+        """Writes an Event about ``obj``, unless it has a recent one with this reason and message. A failure is only logged."""
         metadata, now_s = obj["metadata"], self.clock.now_s()
         while self._reported_s and self._reported_s[oldest := next(iter(self._reported_s))] < now_s - EVENT_REPEAT_S:
             del self._reported_s[oldest]
@@ -68,7 +68,8 @@ class OwnKubernetes:
             return
         event = {
             "metadata": {"generateName": f"{metadata['uid']}-"},
-            "involvedObject": {"apiVersion": "v1", "kind": kind} | {one: metadata[one] for one in ("namespace", "name", "uid")},
+            "involvedObject": {"apiVersion": "v1", "kind": kind}
+            | {field: metadata[field] for field in ("namespace", "name", "uid")},
             "type": "Normal" if normal else "Warning",
             "reason": reason,
             "message": message[:EVENT_MAX_CHARS],

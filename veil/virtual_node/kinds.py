@@ -3,16 +3,16 @@
 from veil.client.kinds import Resource
 
 
-def _of_cluster(kind: str, group: str) -> Resource:
+def _cluster_scoped(kind: str, group: str) -> Resource:
     return Resource(kind=kind, plural=f"{kind.lower()}s", group=group, version="v1", namespaced=False)
 
 
 LEASES = Resource(kind="Lease", plural="leases", group="coordination.k8s.io", version="v1")
 POD_METRICS = Resource(kind="PodMetrics", plural="pods", group="metrics.k8s.io", version="v1beta1")
-VOLUMES = _of_cluster("PersistentVolume", "")
-SIGNING_REQUESTS = _of_cluster("CertificateSigningRequest", "certificates.k8s.io")
-TOKEN_REVIEWS = _of_cluster("TokenReview", "authentication.k8s.io")
-ACCESS_REVIEWS = _of_cluster("SubjectAccessReview", "authorization.k8s.io")
+VOLUMES = _cluster_scoped("PersistentVolume", "")
+SIGNING_REQUESTS = _cluster_scoped("CertificateSigningRequest", "certificates.k8s.io")
+TOKEN_REVIEWS = _cluster_scoped("TokenReview", "authentication.k8s.io")
+ACCESS_REVIEWS = _cluster_scoped("SubjectAccessReview", "authorization.k8s.io")
 
 COMPONENT = "veil-virtual-node"
 """The name of the chart's Deployment and Service, and their label app.kubernetes.io/name."""

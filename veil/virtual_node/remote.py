@@ -29,7 +29,7 @@ class RemoteNamespace:
 
     @classmethod
     async def of_node(cls, config: KubeConfig, kubernetes: ApiClient, node_name: str) -> Self:
-        """The mark outlives an installation, so the next one in this cluster adopts what is there."""
+        """Derives the mark from the cluster and the Node's name, so that a later installation there adopts what is left."""
         cluster_id = (await kubernetes.get(CORE_NAMESPACES, "kube-system"))["metadata"]["uid"]
         return cls(config, ApiClient(config), hashlib.sha256(f"{cluster_id}/{node_name}".encode()).hexdigest()[:16])
 
@@ -44,7 +44,7 @@ class RemoteNamespace:
 
     async def own(self, resource: Resource) -> list[Obj]:
         """Returns the objects of a kind that this virtual node has made."""
-        return [one for one in (await self.client.list(resource, self.name))["items"] if self.is_own(one)]
+        return [obj for obj in (await self.client.list(resource, self.name))["items"] if self.is_own(obj)]
 
     async def create(self, resource: Resource, obj: Obj) -> Obj:
         return await self.client.create(resource, self.marked(resource, obj), self.name)

@@ -22,7 +22,7 @@ LOOK_S = 1.0
 
 
 async def remove(settings: VirtualNodeSettings, client: ApiClient, veil: RemoteNamespace) -> None:
-    """The virtual node runs until its Pods have ended, because their network goes through it."""
+    """Ends the Pods, then stops the virtual node and removes its Node. The Pods' network goes through the virtual node."""
     name, node = settings.node_name, await client.find(CORE_NODES, settings.node_name)
     if node is not None and not is_virtual(node):
         return
@@ -47,8 +47,8 @@ async def _delete_pods(client: ApiClient, node_name: str, *, grace_s: int | None
 
 async def _empty(veil: RemoteNamespace, resource: Resource) -> None:
     while left := await veil.own(resource):
-        untold = [one for one in left if "deletionTimestamp" not in one["metadata"]]
-        await asyncio.gather(*(delete_object(veil.client, resource, one) for one in untold))
+        not_deleted = [obj for obj in left if "deletionTimestamp" not in obj["metadata"]]
+        await asyncio.gather(*(delete_object(veil.client, resource, obj) for obj in not_deleted))
         await asyncio.sleep(LOOK_S)
 
 

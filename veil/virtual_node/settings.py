@@ -10,7 +10,7 @@ from veil.errors import ConfigInvalid
 from veil.types import Obj
 
 MOUNTED = Path("/etc/veil")
-"""Has the chart's key, and the kubeconfig for Veil."""
+"""This directory has the chart's key, and the kubeconfig for Veil."""
 
 EVERY = "*"
 
@@ -27,7 +27,7 @@ class OpenedNamespace(_Values, frozen=True):
 
     @property
     def organisations(self) -> tuple[str, ...]:
-        """The trusted accounts; none if any member may be the host."""
+        """Returns the trusted accounts; none if any member may be the host."""
         return () if isinstance(self.hosts, str) else tuple(sorted({host.lower() for host in self.hosts}))
 
     def allows_api(self, account: str) -> bool:
@@ -80,9 +80,9 @@ class VirtualNodeSettings(_Values, frozen=True):
     extra_volume_mounts: tuple[Obj, ...] = ()
 
     namespace: str = "veil-system"
-    """That of the chart."""
+    """The namespace of the chart."""
     address: str = ""
-    """That of the virtual node's own pod."""
+    """The address of the virtual node's own pod."""
     link_host: str = ""
     """The address of the Service at which stand-ins reach the virtual node."""
     link_port: int = 10260

@@ -19,17 +19,17 @@ async def server_context(client: ApiClient) -> ssl.SSLContext:
 
 
 async def identify(client: ApiClient, certificate: Obj | None, authorization: str) -> Obj | None:
-    """Returns the caller as a SubjectAccessReview names it; None for a stranger. TLS has verified ``certificate``."""
+    """Returns the caller as a SubjectAccessReview names it; None if it is not authenticated. TLS has verified ``certificate``."""
     subject = [pair for part in (certificate or {}).get("subject", ()) for pair in part]
     if name := dict(subject).get("commonName"):
         return {"user": name, "groups": [*(text for key, text in subject if key == "organizationName"), "system:authenticated"]}
     scheme, _, token = authorization.partition(" ")
     if scheme.lower() != "bearer" or not token:
         return None
-    found = (await client.create(TOKEN_REVIEWS, {"spec": {"token": token}}))["status"]
-    if not found.get("authenticated"):
+    review = (await client.create(TOKEN_REVIEWS, {"spec": {"token": token}}))["status"]
+    if not review.get("authenticated"):
         return None
-    return {"user" if key == "username" else key: value for key, value in found["user"].items()}
+    return {"user" if key == "username" else key: value for key, value in review["user"].items()}
 
 
 async def is_allowed(client: ApiClient, caller: Obj, verb: str, subresource: str, node_name: str) -> bool:

@@ -35,7 +35,7 @@ SIGNING_S = 30.0
 """A signer that has not signed an approved request within this time is taken to ignore it."""
 
 NO_END = datetime(9999, 12, 31, 23, 59, 59, tzinfo=UTC)
-"""The end of the self-signed certificate, which stays if the cluster signs none (RFC 5280, 4.1.2.5)."""
+"""The expiry of the self-signed certificate, which stays if the cluster signs none (RFC 5280, 4.1.2.5)."""
 
 _WAITING = "Requested", "the virtual node has asked the cluster for a certificate"
 
@@ -113,7 +113,7 @@ class ServingCertificate:
         return builder.add_extension(self._names, critical=False).sign(self._key, SHA256()).public_bytes(Encoding.PEM)
 
     def _use(self, chain: bytes) -> None:
-        """`ssl` reads keys only from files. The pod's /tmp is in memory."""
+        """Loads the key and ``chain`` through a temporary file, because `ssl` reads only files. The pod's /tmp is in memory."""
         with tempfile.NamedTemporaryFile(buffering=0) as file:
             file.write(self._key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()) + chain)
             self._context.load_cert_chain(file.name)

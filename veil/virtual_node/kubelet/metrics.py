@@ -12,7 +12,7 @@ from veil.types import Obj
 from veil.virtual_node.kinds import remote_name
 
 _FIRST_S = 0.001
-"""The metrics server takes a counter at 0 for a missing one."""
+"""The least value of a counter. The metrics server treats a counter at 0 as missing."""
 
 
 class UseCounters:
@@ -43,11 +43,11 @@ class UseCounters:
 
 def _running(pods: Iterable[Obj], used: Iterable[Obj]) -> Iterator[tuple[str, float, Obj]]:
     """Yields the labels, start and use of each container. The labels have only names that Kubernetes has validated."""
-    usages = {(pod["metadata"]["name"], one["name"]): one["usage"] for pod in used for one in pod["containers"]}
+    usages = {(pod["metadata"]["name"], container["name"]): container["usage"] for pod in used for container in pod["containers"]}
     for pod in pods:
         metadata, status = pod["metadata"], pod["status"]
-        for one in (*status.get("initContainerStatuses", ()), *status.get("containerStatuses", ())):
-            began = one["state"].get("running", {}).get("startedAt")
-            if began and (usage := usages.get((remote_name(metadata["uid"]), one["name"]))):
-                labels = f'{{container="{one["name"]}",namespace="{metadata["namespace"]}",pod="{metadata["name"]}"}}'
+        for container in (*status.get("initContainerStatuses", ()), *status.get("containerStatuses", ())):
+            began = container["state"].get("running", {}).get("startedAt")
+            if began and (usage := usages.get((remote_name(metadata["uid"]), container["name"]))):
+                labels = f'{{container="{container["name"]}",namespace="{metadata["namespace"]}",pod="{metadata["name"]}"}}'
                 yield labels, datetime.fromisoformat(began).timestamp(), usage

@@ -31,7 +31,7 @@ _NO_MACHINE = {
 
 
 class NodeRegistration:
-    """Keeps the Node there and ready, also while Veil is away: Kubernetes would evict Pods that still run."""
+    """Keeps the Node registered and ready, even while Veil does not answer: Kubernetes would evict Pods that still run."""
 
     def __init__(
         self, settings: VirtualNodeSettings, cluster: OwnKubernetes, veil: RemoteNamespace, certificate: ServingCertificate
@@ -54,7 +54,7 @@ class NodeRegistration:
                 log.warning("the Node cannot be renewed: %s", error.message)
 
     async def renew(self) -> None:
-        """Raises ConfigInvalid if a machine has the Node's name."""
+        """Registers the Node, and renews its status and its Lease. Raises ConfigInvalid if a machine has the Node's name."""
         name, node = self._settings.node_name, await self._registered()
         conditions = self._conditions(node["status"].get("conditions", []))
         if node["status"] != self._written or conditions != node["status"].get("conditions"):
@@ -72,7 +72,7 @@ class NodeRegistration:
         await self._client.apply(LEASES, lease, manager=COMPONENT, force=True)
 
     async def _registered(self) -> Obj:
-        """The Node has no label kubernetes.io/os, which keeps most DaemonSets away."""
+        """Creates or updates the Node, and returns it. It gets no label kubernetes.io/os, so most DaemonSets stay away."""
         name = self._settings.node_name
         if (node := await self._client.find(CORE_NODES, name)) is None:
             return await self._client.create(CORE_NODES, self._with_settings({"metadata": {"name": name}, "spec": {}}))
@@ -82,7 +82,10 @@ class NodeRegistration:
         return node if wanted == node else await self._client.update(CORE_NODES, wanted)
 
     def _with_settings(self, node: Obj) -> Obj:
-        """Keeps what an administrator has set. Raises ConfigInvalid for another providerID, which Kubernetes never changes."""
+        """Returns the Node with the chart's settings, and keeps what an administrator has set.
+
+        Raises ConfigInvalid for another providerID, which Kubernetes never changes.
+        """
         settings, spec = self._settings, dict(node["spec"])
         labels = _NO_MACHINE | {"kubernetes.io/hostname": settings.node_name} | node["metadata"].get("labels", {})
         labels |= settings.node_labels | {NODE_LABEL: labels.get(NODE_LABEL, "true")}
@@ -112,16 +115,16 @@ class NodeRegistration:
 
     def _conditions(self, present: list[Obj]) -> list[Obj]:
         problem, now = self._veil.pods.problem, rfc3339(self._clock.now_s())
-        said = {
+        wanted = {
             "Ready": ("True", "VirtualNodeReady", "the virtual node is running"),
             "VeilUnreachable": ("True", problem.reason, problem.message) if problem else ("False", "Connected", "Veil answers"),
         }
         unsigned = self._certificate.problem
-        said["CertificateUnsigned"] = ("True", *unsigned) if unsigned else ("False", "Signed", "the cluster has signed it")
+        wanted["CertificateUnsigned"] = ("True", *unsigned) if unsigned else ("False", "Signed", "the cluster has signed it")
         for kind in ("MemoryPressure", "DiskPressure", "PIDPressure", "NetworkUnavailable"):
-            said[kind] = ("False", "NoMachine", "this Node is no machine")
-        conditions = {one["type"]: one for one in present}
-        for kind, (status, reason, message) in said.items():
+            wanted[kind] = ("False", "NoMachine", "this Node is no machine")
+        conditions = {condition["type"]: condition for condition in present}
+        for kind, (status, reason, message) in wanted.items():
             if conditions.get(kind, {}).get("status") != status:
                 conditions[kind] = {"type": kind, "status": status, "lastTransitionTime": now, "lastHeartbeatTime": now}
             conditions[kind] = conditions[kind] | {"reason": reason, "message": message}

@@ -1,7 +1,7 @@
 """Serves a kubelet's port, with one request on each connection.
 
-Veil's API speaks SPDY and WebSockets as a kubelet does. So the server writes the head of a request for logs, a command or a port
-again, and then copies bytes without reading them.
+Veil's API speaks SPDY and WebSockets as a kubelet does. So the server rewrites the head of a request for logs, a command or a
+port, and then copies bytes without reading them.
 """
 
 import asyncio
@@ -28,7 +28,7 @@ from veil.virtual_node.remote import RemoteNamespace
 
 HEAD_TIMEOUT_S = 30.0
 HEAD_MAX_BYTES = 1 << 20
-"""As in a kubelet. The head has the whole command."""
+"""The largest head of a request, as in a kubelet. The head has the whole command."""
 
 _PIECE_BYTES = 1 << 16
 _END_OF_HEAD = b"\r\n\r\n"
@@ -75,7 +75,7 @@ class KubeletServer:
                     request.answer(HTTPStatus.SERVICE_UNAVAILABLE, error.message)
 
     async def _guard(self, request: _Request) -> None:
-        """A session needs the verb create, also when it comes as the GET of a WebSocket."""
+        """Authorizes a request, and routes it. A session needs the verb create, even when it comes as the GET of a WebSocket."""
         client, route = self._cluster.client, request.path[0]
         verb, subresource = "create" if route in _SESSIONS else "get", "metrics" if route == "metrics" else "proxy"
         caller = await identify(client, request.writer.get_extra_info("peercert"), request.headers.get("Authorization", ""))
@@ -91,8 +91,8 @@ class KubeletServer:
             case ["healthz"]:
                 request.answer(HTTPStatus.OK, "ok")
             case ["pods"]:
-                listed = {"apiVersion": "v1", "kind": "PodList", "items": self._pods()}
-                request.answer(HTTPStatus.OK, msgspec.json.encode(listed).decode(), "application/json")
+                pod_list = {"apiVersion": "v1", "kind": "PodList", "items": self._pods()}
+                request.answer(HTTPStatus.OK, msgspec.json.encode(pod_list).decode(), "application/json")
             case ["metrics", "resource"]:
                 used = (await self._veil.client.list(POD_METRICS, self._veil.name))["items"]
                 text = self._counters.exposition(self._pods(), used, self._cluster.clock.now_s())
@@ -107,7 +107,12 @@ class KubeletServer:
 
     async def _pass_on(self, request: _Request, namespace: str, name: str, container: str) -> None:
         pod = next(
-            (one for one in self._pods() if (one["metadata"]["namespace"], one["metadata"]["name"]) == (namespace, name)), None
+            (
+                candidate
+                for candidate in self._pods()
+                if (candidate["metadata"]["namespace"], candidate["metadata"]["name"]) == (namespace, name)
+            ),
+            None,
         )
         if pod is None:
             request.answer(HTTPStatus.NOT_FOUND, f'pod "{name}" does not exist')
@@ -135,8 +140,8 @@ class KubeletServer:
             )
             request.writer.write(head := await reader.readuntil(_END_OF_HEAD))
             # Without an upgrade, nothing more of the caller reaches Veil: its next byte or its end closes the connection.
-            hearing = _copy(request.reader, writer) if head.startswith(b"HTTP/1.1 101") else request.reader.read(1)
-            directions = [asyncio.ensure_future(hearing), asyncio.ensure_future(_copy(reader, request.writer))]
+            from_caller = _copy(request.reader, writer) if head.startswith(b"HTTP/1.1 101") else request.reader.read(1)
+            directions = [asyncio.ensure_future(from_caller), asyncio.ensure_future(_copy(reader, request.writer))]
             try:
                 await asyncio.wait(directions, return_when=asyncio.FIRST_COMPLETED)
             finally:
@@ -144,7 +149,7 @@ class KubeletServer:
 
 
 async def _read_request(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> _Request | None:
-    """None if what has come is no GET or POST."""
+    """Reads the head of a request. Returns None unless it is a well-formed GET or POST."""
     try:
         async with asyncio.timeout(HEAD_TIMEOUT_S):
             line, _, rest = (await reader.readuntil(_END_OF_HEAD)).partition(b"\r\n")
@@ -167,8 +172,8 @@ async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> N
 
 
 def _why_unstarted(pod: Obj, container: str) -> str:
-    """Empty for a container that has run."""
-    for one in (*pod["status"].get("initContainerStatuses", ()), *pod["status"].get("containerStatuses", ())):
-        if one["name"] == container and not one.get("lastState"):
-            return str(one["state"].get("waiting", {}).get("reason", ""))
+    """Returns the reason why a container waits for its first start; empty if it has run."""
+    for status in (*pod["status"].get("initContainerStatuses", ()), *pod["status"].get("containerStatuses", ())):
+        if status["name"] == container and not status.get("lastState"):
+            return str(status["state"].get("waiting", {}).get("reason", ""))
     return ""

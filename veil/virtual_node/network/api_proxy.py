@@ -1,4 +1,4 @@
-"""The stand-in ends the Pod's TLS to the API, and puts its own token in place of the dummy.
+"""The stand-in terminates the Pod's TLS connections to the API, and puts its own token in place of the Pod's dummy token.
 
 Each request has a connection of its own, and only its head is rewritten. The rest passes unread, so watches and upgrades work,
 and no dispute about a body's length can move the token into an object that the host reads back.
@@ -37,15 +37,17 @@ _REFUSAL = (
 def with_token(head: bytes, token: str) -> bytes | None:
     """Returns the head of a request as the API server gets it; None if it is refused."""
     first, *lines = head.decode("latin-1").removesuffix("\r\n\r\n").split("\r\n")
-    headers = [(found[1].lower(), found[2].strip()) for line in lines if (found := _HEADER.fullmatch(line))]
+    headers = [(header[1].lower(), header[2].strip()) for line in lines if (header := _HEADER.fullmatch(line))]
     request = _REQUEST.fullmatch(first)
     if request is None or len(headers) != len(lines) or _GIVES_TOKENS.search(unquote(request[1].partition("?")[0])):
         return None
-    kept = [f"{name}: {value}" for name, value in headers if name not in ("authorization", "connection")]
-    if given := dict(headers).get("authorization"):
-        kept.append(f"authorization: {f'Bearer {token}' if given.lower() == f'bearer {DUMMY_TOKEN}' else given}")
-    kept.append("connection: Upgrade" if "upgrade" in dict(headers) else "connection: close")
-    return "\r\n".join([first, *kept, "", ""]).encode("latin-1")
+    header_lines = [f"{name}: {value}" for name, value in headers if name not in ("authorization", "connection")]
+    if authorization := dict(headers).get("authorization"):
+        header_lines.append(
+            f"authorization: {f'Bearer {token}' if authorization.lower() == f'bearer {DUMMY_TOKEN}' else authorization}"
+        )
+    header_lines.append("connection: Upgrade" if "upgrade" in dict(headers) else "connection: close")
+    return "\r\n".join([first, *header_lines, "", ""]).encode("latin-1")
 
 
 def serving_context(pem: str) -> ssl.SSLContext:
@@ -62,7 +64,7 @@ class ApiProxy:
 
     def __init__(self, pem: str, server: tuple[str, int], account: Path = ACCOUNT) -> None:
         self._serving = serving_context(pem)
-        self._asking = ssl.create_default_context(cafile=account / "ca.crt")
+        self._client_context = ssl.create_default_context(cafile=account / "ca.crt")
         self._server, self._account = server, account
         self._requests: set[asyncio.Task[None]] = set()
 
@@ -88,7 +90,7 @@ class ApiProxy:
                 if head is None:
                     writer.write(_REFUSAL)
                     return
-                answers, server = await asyncio.open_connection(*self._server, ssl=self._asking)  # noqa: TID251 - the pod's own API
+                answers, server = await asyncio.open_connection(*self._server, ssl=self._client_context)  # noqa: TID251 - the pod's own API
             try:
                 server.write(head)
                 await until_one_ends(_copy(reader, server), _copy(answers, writer))

@@ -1,4 +1,4 @@
-"""The virtual node joins a stand-in's link with the uplink of its remote Pod. When either ends, both begin anew."""
+"""The virtual node joins a stand-in's link with the uplink of its remote Pod. When either ends, both are opened again."""
 
 import asyncio
 import contextlib
@@ -19,11 +19,11 @@ from veil.virtual_node.network.link import FROM_HOST, RULES, StandInRules, end_w
 
 PIECE_BYTES = 1 << 18
 ATTACH_AGAIN_S = (0.25, 5.0)
-"""The pause before the next try, at first and at most. News of the Pod ends it."""
+"""The pause before the next try, at first and at most. :meth:`Junction.attach_soon` cuts it short."""
 
 
 class Junction:
-    """Serves the links of the Pod ``uid``, one at a time. It calls ``changed`` when :attr:`is_linked` turns."""
+    """Serves the links of the Pod ``uid``, one at a time. It calls ``changed`` when :attr:`is_linked` changes."""
 
     def __init__(self, veil: KubeConfig, uid: str, rules: Callable[[], StandInRules], changed: Callable[[], None]) -> None:
         self._veil, self._name = veil, remote_name(uid)
@@ -79,7 +79,7 @@ class Junction:
             await self._outdated.wait()
 
     async def _to_host(self, reader: asyncio.StreamReader) -> None:
-        """A stand-in speaks only after its host has."""
+        """Copies the stand-in's bytes to the uplink. That is attached by then, because the host sends first."""
         while (data := await reader.read(PIECE_BYTES)) and self._uplink is not None:
             await self._uplink.send_bytes(data)
 

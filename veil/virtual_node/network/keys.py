@@ -31,18 +31,20 @@ class DerivedAuthority:
     def issue(self, names: Iterable[str], addresses: Iterable[str] = ()) -> str:
         """Returns a server's new key and its certificate, in PEM."""
         key = ec.generate_private_key(ec.SECP256R1())
-        known = x509.SubjectAlternativeName([*map(x509.DNSName, names), *(x509.IPAddress(ip_address(one)) for one in addresses)])
-        certificate = self._signed("server", key, known, x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH]))
+        alternative_names = x509.SubjectAlternativeName(
+            [*map(x509.DNSName, names), *(x509.IPAddress(ip_address(address)) for address in addresses)]
+        )
+        certificate = self._signed("server", key, alternative_names, x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH]))
         return key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()).decode() + certificate
 
     def _signed(self, name: str, key: ec.EllipticCurvePrivateKey, *extensions: x509.ExtensionType) -> str:
-        issuer, subject = (x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, one)]) for one in (_AUTHORITY, name))
+        issuer, subject = (x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, extension)]) for extension in (_AUTHORITY, name))
         draft = x509.CertificateBuilder(issuer, subject, key.public_key(), x509.random_serial_number())
         draft = draft.not_valid_before(datetime(2020, 1, 1, tzinfo=UTC)).not_valid_after(datetime(2100, 1, 1, tzinfo=UTC))
-        for one in (
+        for common_name in (
             x509.SubjectKeyIdentifier.from_public_key(key.public_key()),
             x509.AuthorityKeyIdentifier.from_issuer_public_key(self._key.public_key()),
             *extensions,
         ):
-            draft = draft.add_extension(one, critical=isinstance(one, x509.BasicConstraints | x509.KeyUsage))
+            draft = draft.add_extension(common_name, critical=isinstance(common_name, x509.BasicConstraints | x509.KeyUsage))
         return draft.sign(self._key, hashes.SHA256()).public_bytes(Encoding.PEM).decode()

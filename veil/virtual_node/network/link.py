@@ -28,7 +28,7 @@ class StandInRules(TypedDict):
 
     pods: list[str]
     services: list[str]
-    """Each as :func:`service_key` writes it. Other ports of a Service's address may be the node's."""
+    """The allowed ports of Services, as :func:`service_key` writes them. Other ports of a Service's address may be the node's."""
     api: str
     """The address of the API's Service."""
     certificate: str
@@ -48,7 +48,7 @@ def is_allowed(rules: StandInRules, target: FlowTarget) -> bool:
     if target.address in rules["pods"] or service_key(target) in rules["services"]:
         return True
     address = IPv4Address(target.address)
-    return not any(address in IPv4Network(one) for one in rules["closed"])
+    return not any(address in IPv4Network(network) for network in rules["closed"])
 
 
 def piece(kind: bytes, body: bytes) -> bytes:
@@ -62,7 +62,7 @@ async def read_piece(reader: asyncio.StreamReader) -> tuple[bytes, bytes]:
 
 
 def end_when_silent(connection: socket.socket | None) -> None:
-    """A pod's network or a machine may vanish without closing its connections."""
+    """Makes TCP end a connection after SILENT_S: a pod's network or a machine may vanish without closing it."""
     if connection is None or connection.family == socket.AF_UNIX:
         return
     connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)

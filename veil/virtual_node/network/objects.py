@@ -9,7 +9,7 @@ from veil.virtual_node.network.policies import STAND_IN
 from veil.virtual_node.settings import VirtualNodeSettings
 
 POD_READY = "veil.dev/pod-ready"
-"""This readiness gate follows the Pod: a Service that selects both lists their one address twice."""
+"""This readiness gate of a stand-in follows its Pod's readiness: a Service that selects both lists their one address twice."""
 
 CATCHES_ALL = "veil.dev/catches-all"
 """A stand-in has this annotation from the first egress policy on. The host never takes that traffic back."""
@@ -29,7 +29,7 @@ def uses_api(pod: Obj, settings: VirtualNodeSettings) -> bool:
     opened, spec = settings.opened(pod["metadata"]["namespace"]), pod["spec"]
     sources = [source for volume in spec.get("volumes", ()) for source in volume.get("projected", {}).get("sources") or ()]
     is_listed = opened is not None and opened.allows_api(spec.get("serviceAccountName", "default"))
-    return is_listed and any("serviceAccountToken" in one for one in sources)
+    return is_listed and any("serviceAccountToken" in source for source in sources)
 
 
 def marks_of(labels: dict[str, str], *, catches_all: bool) -> Obj:
@@ -39,12 +39,12 @@ def marks_of(labels: dict[str, str], *, catches_all: bool) -> Obj:
 
 
 def _metadata(pod: Obj) -> Obj:
-    its = pod["metadata"]
-    owner = {"apiVersion": "v1", "kind": "Pod", "name": its["name"], "uid": its["uid"], "controller": True}
+    pod_metadata = pod["metadata"]
+    owner = {"apiVersion": "v1", "kind": "Pod", "name": pod_metadata["name"], "uid": pod_metadata["uid"], "controller": True}
     return {
         "name": stand_in_name(pod),
-        "namespace": its["namespace"],
-        "labels": {STAND_IN: its["uid"]},
+        "namespace": pod_metadata["namespace"],
+        "labels": {STAND_IN: pod_metadata["uid"]},
         "ownerReferences": [owner],
     }
 
@@ -72,7 +72,7 @@ def link_policy_of(pod: Obj, settings: VirtualNodeSettings) -> Obj:
 
 
 def stand_in_of(pod: Obj, settings: VirtualNodeSettings, marks: Obj, authority: str) -> Obj:
-    """Returns the stand-in. ``settings.link_host`` is an address, because a policy may keep it from DNS."""
+    """Returns the stand-in. ``settings.link_host`` is an address, because a policy may block the stand-in's DNS."""
     real_node = {"nodeSelectorTerms": [{"matchExpressions": [{"key": NODE_LABEL, "operator": "DoesNotExist"}]}]}
     spec = {
         "containers": [_container(pod, settings, authority)],
@@ -111,8 +111,8 @@ def _container(pod: Obj, settings: VirtualNodeSettings, authority: str) -> Obj:
         "OWN_ADDRESSES": {"fieldRef": {"fieldPath": "status.podIPs"}},
     }
     containers = (*pod["spec"]["containers"], *pod["spec"].get("initContainers", ()))
-    named = {
-        port["name"]: port for one in reversed(containers) for port in one.get("ports", ()) if "name" in port
+    named_ports = {
+        port["name"]: port for container in reversed(containers) for port in container.get("ports", ()) if "name" in port
     }  # for policies
     return {
         "name": "stand-in",
@@ -124,7 +124,9 @@ def _container(pod: Obj, settings: VirtualNodeSettings, authority: str) -> Obj:
             *({"name": name, "valueFrom": source} for name, source in sources.items()),
             *settings.extra_env,
         ],
-        "ports": [{key: port[key] for key in ("name", "containerPort", "protocol") if key in port} for port in named.values()],
+        "ports": [
+            {key: port[key] for key in ("name", "containerPort", "protocol") if key in port} for port in named_ports.values()
+        ],
         "resources": {"requests": {"cpu": "10m", "memory": "24Mi"}, "limits": {"memory": "192Mi"}},
         "volumeMounts": settings.extra_volume_mounts,
         "securityContext": {"allowPrivilegeEscalation": False, "readOnlyRootFilesystem": True, "capabilities": {"drop": ["ALL"]}},

@@ -18,13 +18,13 @@ _PROTOCOLS = {"TCP": TCP, "UDP": UDP}
 def labels_for(pod: Obj, policies: Iterable[Obj]) -> dict[str, str]:
     """Returns the stand-in's labels: enough that each policy treats it as the Pod, and no more, so few other selectors match."""
     metadata = pod["metadata"]
-    named = {
+    selected_keys = {
         key
         for policy in policies
         for selector in _selectors(policy, metadata["namespace"])
-        for key in (*selector.get("matchLabels", ()), *(one["key"] for one in selector.get("matchExpressions", ())))
+        for key in (*selector.get("matchLabels", ()), *(expression["key"] for expression in selector.get("matchExpressions", ())))
     }
-    return {key: value for key, value in metadata.get("labels", {}).items() if key in named} | {STAND_IN: metadata["uid"]}
+    return {key: value for key, value in metadata.get("labels", {}).items() if key in selected_keys} | {STAND_IN: metadata["uid"]}
 
 
 def _selectors(policy: Obj, namespace: str) -> Iterator[Obj]:
@@ -40,11 +40,11 @@ def _selectors(policy: Obj, namespace: str) -> Iterator[Obj]:
 def limits_egress(policies: Iterable[Obj], namespace: str, labels: Mapping[str, str]) -> bool:
     """True if an egress policy of the cluster's users selects a pod with these labels."""
     return any(
-        one["metadata"]["namespace"] == namespace
-        and STAND_IN not in one["metadata"].get("labels", {})
-        and "Egress" in one["spec"].get("policyTypes", ())
-        and selects(one["spec"].get("podSelector", {}), labels)
-        for one in policies
+        policy["metadata"]["namespace"] == namespace
+        and STAND_IN not in policy["metadata"].get("labels", {})
+        and "Egress" in policy["spec"].get("policyTypes", ())
+        and selects(policy["spec"].get("podSelector", {}), labels)
+        for policy in policies
     )
 
 
@@ -54,25 +54,34 @@ def has_ended(pod: Obj) -> bool:
 
 def address_of(pod: Obj) -> str:
     """Returns a pod's IPv4 address; empty for none."""
-    return next((one["ip"] for one in pod.get("status", {}).get("podIPs", ()) if ":" not in one["ip"]), "")
+    return next((entry["ip"] for entry in pod.get("status", {}).get("podIPs", ()) if ":" not in entry["ip"]), "")
 
 
 def pod_addresses(pods: Iterable[Obj]) -> list[str]:
-    """Leaves out addresses of nodes, and those of ended pods, which another namespace may have by now."""
-    return sorted({address_of(one) for one in pods if not one["spec"].get("hostNetwork") and not has_ended(one)} - {""})
+    """Returns the pods' addresses, without those of nodes, and those of ended pods, which another namespace may have by now."""
+    return sorted({address_of(pod) for pod in pods if not pod["spec"].get("hostNetwork") and not has_ended(pod)} - {""})
 
 
 def service_ports(services: Iterable[Obj]) -> list[str]:
     return sorted(
         service_key(FlowTarget(_PROTOCOLS[port["protocol"]], address, port["port"]))
-        for one in services
-        for address in one["spec"].get("clusterIPs", ())
-        for port in one["spec"].get("ports", ())
+        for service in services
+        for address in service["spec"].get("clusterIPs", ())
+        for port in service["spec"].get("ports", ())
         if port["protocol"] in _PROTOCOLS and address != "None"
     )
 
 
 def inner_ranges(ranges: Iterable[str], nodes: Iterable[Obj]) -> list[str]:
     """Returns all that is not the internet for a stand-in: private ranges, the cluster's ``ranges``, and its nodes."""
-    listed = [one["address"] for node in nodes for one in node["status"].get("addresses", ()) if one["type"].endswith("IP")]
-    return [*map(str, collapse_addresses([*CLOSED, *(IPv4Network(one) for one in (*ranges, *listed) if ":" not in one)]))]
+    node_addresses = [
+        entry["address"] for node in nodes for entry in node["status"].get("addresses", ()) if entry["type"].endswith("IP")
+    ]
+    return [
+        *map(
+            str,
+            collapse_addresses(
+                [*CLOSED, *(IPv4Network(network) for network in (*ranges, *node_addresses) if ":" not in network)]
+            ),
+        )
+    ]

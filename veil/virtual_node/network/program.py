@@ -33,12 +33,12 @@ class StandIn:
 
     def __init__(self, environment: Mapping[str, str]) -> None:
         self._environment = environment
-        self._address = next(one for one in environment["OWN_ADDRESSES"].split(",") if ":" not in one)
+        self._address = next(address for address in environment["OWN_ADDRESSES"].split(",") if ":" not in address)
         self._context = ssl.create_default_context(cadata=environment["LINK_AUTHORITY"])
         self._flows = Multiplexer(self._dial, self._on_notice, is_host=False)
         self._listeners: dict[tuple[int, int], FlowListener] = {}
         self._rules: StandInRules | None = None
-        self._news = asyncio.Event()
+        self._rules_changed = asyncio.Event()
         self._proxy: ApiProxy | None = None
 
     async def run(self) -> None:
@@ -58,16 +58,16 @@ class StandIn:
             self._on_notice(PORTS, b"")
 
     async def _link(self) -> None:
-        given = self._environment
+        environment = self._environment
         async with asyncio.timeout(CONNECT_S):
-            made = await connected(new_socket(TCP), given["LINK_HOST"], int(given["LINK_PORT"]))
-        reader, writer = await asyncio.open_connection(sock=made, ssl=self._context, server_hostname=SERVER_NAME)  # noqa: TID251 - the virtual node
+            connection = await connected(new_socket(TCP), environment["LINK_HOST"], int(environment["LINK_PORT"]))
+        reader, writer = await asyncio.open_connection(sock=connection, ssl=self._context, server_hostname=SERVER_NAME)  # noqa: TID251 - the virtual node
         try:
             end_when_silent(writer.get_extra_info("socket"))
             greeting = {
-                "pod": given["POD_UID"],
-                "secret": given["LINK_SECRET"],
-                "uid": given["OWN_UID"],
+                "pod": environment["POD_UID"],
+                "secret": environment["LINK_SECRET"],
+                "uid": environment["OWN_UID"],
                 "address": self._address,
             }
             writer.write(json.dumps(greeting).encode() + b"\n")
@@ -76,7 +76,7 @@ class StandIn:
                 is_news = kind == RULES or self._flows.writer is None
                 if kind == RULES:
                     self._rules = json.loads(body)
-                    self._news.set()
+                    self._rules_changed.set()
                 elif not writer.is_closing():
                     if self._flows.writer is None:
                         self._flows.attach(writer)
@@ -90,13 +90,13 @@ class StandIn:
         if kind != PORTS:
             return
         ports = ports_in(body)
-        for gone in self._listeners.keys() - ports:
-            self._listeners.pop(gone).close()
+        for closed_port in self._listeners.keys() - ports:
+            self._listeners.pop(closed_port).close()
         for protocol, port in ports - self._listeners.keys():
-            at = FlowTarget(protocol, self._address, port)
+            target = FlowTarget(protocol, self._address, port)
             try:
                 self._listeners[protocol, port] = FlowListener(
-                    new_socket(protocol), at, partial(self._flows.carry, at), partial(self._flows.carry_datagram, at)
+                    new_socket(protocol), target, partial(self._flows.carry, target), partial(self._flows.carry_datagram, target)
                 )
             except OSError as error:
                 log.warning("port %d stays closed: %s", port, error)
@@ -108,8 +108,8 @@ class StandIn:
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(NEWS_S):
                 while not self._allows(target):
-                    self._news.clear()
-                    await self._news.wait()
+                    self._rules_changed.clear()
+                    await self._rules_changed.wait()
         if self._rules is None or not self._allows(target):
             log.warning("refused: %s:%d", target.address, target.port)
             raise ConnectionRefusedError

@@ -32,7 +32,7 @@ log = logging.getLogger(__name__)
 
 GREETING_S = 10.0
 REPORT_S = 30.0
-"""A Pod that runs gets an Event when two looks, so far apart, find it without its network."""
+"""How often links are checked. A running Pod gets an Event when two checks in a row find it without its network."""
 
 EVERYWHERE = "0.0.0.0/0"
 STRATEGIC = "application/strategic-merge-patch+json"
@@ -64,7 +64,7 @@ class _Namespace:
 
     def __init__(self, scope: WatchScope) -> None:
         self.pods, self.services = Mirror(scope, PODS), Mirror(scope, CORE_SERVICES)
-        self.tasks = [asyncio.create_task(kept_up("a namespace's mirror", one.run)) for one in (self.pods, self.services)]
+        self.tasks = [asyncio.create_task(kept_up("a namespace's mirror", mirror.run)) for mirror in (self.pods, self.services)]
 
     @cached_property
     def reached(self) -> tuple[list[str], list[str]]:
@@ -115,7 +115,7 @@ class StandIns:
         )
         try:
             async with asyncio.TaskGroup() as group:
-                for work in (self._policies.run, self._api.run, self._tend):
+                for work in (self._policies.run, self._api.run, self._check_periodically):
                     group.create_task(work())
                 await self._needs_nodes.wait()
                 await self._nodes.run()
@@ -134,21 +134,21 @@ class StandIns:
         Raises InvalidInput if it cannot be made or does not start, StandInLost, and what the API server answers.
         """
         served, address = self._serve(pod), pod.get("status", {}).get("podIP", "") if started else ""
-        space = self._namespaces[served.namespace]
+        namespace_view = self._namespaces[served.namespace]
         if started:
             served.junction.attach_soon()
-        mirrors = self._policies, self._api, space.pods, space.services
+        mirrors = self._policies, self._api, namespace_view.pods, namespace_view.services
         try:
-            if all(one.is_current for one in mirrors):
+            if all(mirror.is_current for mirror in mirrors):
                 address = await self._keep(pod, served, address, started=started)
-            elif denied := next((one.problem for one in mirrors if isinstance(one.problem, Forbidden)), None):
+            elif denied := next((mirror.problem for mirror in mirrors if isinstance(mirror.problem, Forbidden)), None):
                 raise InvalidInput(denied.message)
         except (Forbidden, InvalidInput) as error:
             raise InvalidInput(f"the Pod's stand-in {stand_in_name(pod)} cannot run: {error.message}") from error
         if not address:
             return None
         network = self._settings.network
-        ranges = [one for one in (*network.ranges, network.dns and f"{network.dns}/32") if one and ":" not in one]
+        ranges = [cidr for cidr in (*network.ranges, network.dns and f"{network.dns}/32") if cidr and ":" not in cidr]
         uplink = {"address": address, "networks": [EVERYWHERE] if served.catches_all else ranges}
         return PodNetwork(address=address, spec={"uplink": uplink}, token=DUMMY_TOKEN, authority=served.authority.pem)
 
@@ -158,7 +158,7 @@ class StandIns:
         self._forget(uid)
         if uid in self._removed:
             return
-        with contextlib.suppress(Forbidden):  # the namespace is not opened: what there is goes with its owner
+        with contextlib.suppress(Forbidden):  # the namespace is not opened: what exists there is deleted with its Pod
             if (stand_in := await self._client.find(PODS, name, namespace)) is not None:
                 await delete_object(self._client, PODS, stand_in, grace_s=0)
             await self._keep_link_policy(pod, is_needed=False)
@@ -166,34 +166,38 @@ class StandIns:
 
     # objects
 
-    async def _keep(self, pod: Obj, served: _Served, had: str, *, started: bool) -> str:
-        """Returns the stand-in's address, or none. ``had``: the Pod's."""
-        name, theirs = stand_in_name(pod), [one for one in self._policies.objects.values() if not _pod_of(one)]
-        found = self._namespaces[served.namespace].pods.objects.get(name) or await self._client.find(PODS, name, served.namespace)
-        is_over = found is not None and (policies.has_ended(found) or "deletionTimestamp" in found["metadata"])
-        if started and (found is None or is_over):
+    async def _keep(self, pod: Obj, served: _Served, pod_address: str, *, started: bool) -> str:
+        """Creates or updates the stand-in, and returns its address; empty if it has none yet."""
+        name, user_policies = stand_in_name(pod), [policy for policy in self._policies.objects.values() if not _pod_of(policy)]
+        stand_in = self._namespaces[served.namespace].pods.objects.get(name) or await self._client.find(
+            PODS, name, served.namespace
+        )
+        is_over = stand_in is not None and (policies.has_ended(stand_in) or "deletionTimestamp" in stand_in["metadata"])
+        if started and (stand_in is None or is_over):
             raise StandInLost(f"the Pod has lost its address, because its stand-in {name} was deleted or evicted")
-        labels = policies.labels_for(pod, theirs)
-        is_limited = policies.limits_egress(theirs, served.namespace, labels)
-        served.catches_all |= is_limited or (found is not None and CATCHES_ALL in found["metadata"].get("annotations", {}))
+        labels = policies.labels_for(pod, user_policies)
+        is_limited = policies.limits_egress(user_policies, served.namespace, labels)
+        served.catches_all |= is_limited or (stand_in is not None and CATCHES_ALL in stand_in["metadata"].get("annotations", {}))
         self._learn(pod, served)
         await self._keep_link_policy(pod, is_needed=is_limited)
         marks = objects.marks_of(labels, catches_all=served.catches_all)
-        if found is None:
+        if stand_in is None:
             await self._create(pod, marks)
             return ""
         if is_over:
-            await delete_object(self._client, PODS, found, grace_s=0)
+            await delete_object(self._client, PODS, stand_in, grace_s=0)
             return ""
-        said = served.greeting if served.greeting and served.greeting.uid == found["metadata"]["uid"] else None
-        address = policies.address_of(found) or (said.address if said else "")  # its kubelet reports it up to a second later
-        if had and address not in ("", had):
+        greeting = served.greeting if served.greeting and served.greeting.uid == stand_in["metadata"]["uid"] else None
+        address = policies.address_of(stand_in) or (
+            greeting.address if greeting else ""
+        )  # its kubelet reports it up to a second later
+        if pod_address and address not in ("", pod_address):
             raise StandInLost(f"the Pod has lost its address, because its stand-in {name} has got another one")
-        if not started and said is None and (why := _hindrance(found)):
-            raise InvalidInput(why)
+        if not started and greeting is None and (hindrance := _hindrance(stand_in)):
+            raise InvalidInput(hindrance)
         with contextlib.suppress(NotFound):  # the mirror is about to say so
-            await self._follow(pod, found, marks)
-        return address or had
+            await self._follow(pod, stand_in, marks)
+        return address or pod_address
 
     async def _create(self, pod: Obj, marks: Obj) -> None:
         stand_in = objects.stand_in_of(pod, self._settings, marks, self._authority.pem)
@@ -211,14 +215,16 @@ class StandIns:
             await self._client.create(resource, obj, obj["metadata"]["namespace"])
 
     async def _keep_link_policy(self, pod: Obj, *, is_needed: bool) -> None:
-        place = pod["metadata"]["namespace"], stand_in_name(pod)
-        found = [
-            one for one in self._policies.objects.values() if (one["metadata"]["namespace"], one["metadata"]["name"]) == place
+        key = pod["metadata"]["namespace"], stand_in_name(pod)
+        existing = [
+            policy
+            for policy in self._policies.objects.values()
+            if (policy["metadata"]["namespace"], policy["metadata"]["name"]) == key
         ]
-        if is_needed and not found:
+        if is_needed and not existing:
             await self._add(KUBERNETES_POLICIES, objects.link_policy_of(pod, self._settings))
-        elif found and not is_needed:
-            await delete_object(self._client, KUBERNETES_POLICIES, found[0])
+        elif existing and not is_needed:
+            await delete_object(self._client, KUBERNETES_POLICIES, existing[0])
 
     async def _follow(self, pod: Obj, stand_in: Obj, marks: Obj) -> None:
         """Gives the stand-in its labels, and the Pod's readiness."""
@@ -251,7 +257,7 @@ class StandIns:
     def _forget(self, uid: str) -> None:
         if (served := self._served.pop(uid, None)) is not None:
             served.junction.close()
-            if all(one.namespace != served.namespace for one in self._served.values()):
+            if all(other.namespace != served.namespace for other in self._served.values()):
                 self._namespaces.pop(served.namespace).close()
 
     def _on_object(self, space: _Namespace, obj: Obj) -> None:
@@ -271,10 +277,10 @@ class StandIns:
             self._changed(uid)
 
     def _wake_all(self, namespace: str = "") -> None:
-        for uid in [uid for uid, one in self._served.items() if namespace in ("", one.namespace)]:
+        for uid in [uid for uid, served in self._served.items() if namespace in ("", served.namespace)]:
             self._changed(uid)
 
-    async def _tend(self) -> None:
+    async def _check_periodically(self) -> None:
         """Forgets Pods that are gone, and reports those that run without their network."""
         before: set[str] = set()
         while True:
@@ -283,18 +289,18 @@ class StandIns:
             self._removed &= pods.keys()
             for uid in self._served.keys() - pods.keys():
                 self._forget(uid)
-            cut = {uid: one.junction for uid, one in self._served.items() if not one.junction.is_linked}
-            for uid in before & cut.keys():
-                why = cut[uid].problem if cut[uid].has_stand_in else "its stand-in does not reach the virtual node"
-                if why and _has_running_container(pods[uid]):
-                    await self._cluster.report(pods[uid], "NetworkNotReady", f"the Pod has no network: {why}")
-            before = set(cut)
+            unlinked = {uid: served.junction for uid, served in self._served.items() if not served.junction.is_linked}
+            for uid in before & unlinked.keys():
+                problem = unlinked[uid].problem if unlinked[uid].has_stand_in else "its stand-in does not reach the virtual node"
+                if problem and _has_running_container(pods[uid]):
+                    await self._cluster.report(pods[uid], "NetworkNotReady", f"the Pod has no network: {problem}")
+            before = set(unlinked)
 
     # links
 
     @property
     def _api_address(self) -> str:
-        return str(next((one["spec"]["clusterIP"] for one in self._api.objects.values()), ""))
+        return str(next((service["spec"]["clusterIP"] for service in self._api.objects.values()), ""))
 
     @cached_property
     def _inner_ranges(self) -> list[str]:
@@ -312,16 +318,16 @@ class StandIns:
         served.junction.review_rules()
 
     def _review_rules(self, namespace: str = "") -> None:
-        for one in self._served.values():
-            if namespace in ("", one.namespace):
-                one.junction.review_rules()
+        for served in self._served.values():
+            if namespace in ("", served.namespace):
+                served.junction.review_rules()
 
     def _rules(self, served: _Served, space: _Namespace) -> StandInRules:
         (pods, services), settings = space.reached, self._settings
         dns = [service_key(FlowTarget(protocol, settings.network.dns, 53)) for protocol in (TCP, UDP)]
         return StandInRules(
-            pods=[one for one in pods if one != settings.address],
-            services=[one for one in (*dns, *services) if not one.startswith(f"{settings.link_host}:")],
+            pods=[address for address in pods if address != settings.address],
+            services=[service for service in (*dns, *services) if not service.startswith(f"{settings.link_host}:")],
             api=self._api_address,
             certificate=served.certificate,
             catch_all=served.catches_all,
@@ -354,17 +360,25 @@ def _pod_of(obj: Obj) -> str:
 def _has_running_container(pod: Obj) -> bool:
     status = pod.get("status", {})
     return any(
-        "running" in one["state"] for kind in ("initContainerStatuses", "containerStatuses") for one in status.get(kind, ())
+        "running" in container["state"]
+        for kind in ("initContainerStatuses", "containerStatuses")
+        for container in status.get(kind, ())
     )
 
 
 def _is_true(pod: Obj, condition: str) -> bool:
-    return any((one["type"], one["status"]) == (condition, "True") for one in pod.get("status", {}).get("conditions", ()))
+    return any((entry["type"], entry["status"]) == (condition, "True") for entry in pod.get("status", {}).get("conditions", ()))
 
 
 def _hindrance(stand_in: Obj) -> str:
     """Returns why a stand-in does not start; empty while it is on its way."""
     status = stand_in.get("status", {})
-    causes = [one for one in status.get("conditions", ()) if (one["type"], one["status"]) == ("PodScheduled", "False")]
-    causes += [one["state"]["waiting"] for one in status.get("containerStatuses", ()) if "waiting" in one["state"]]
-    return next((f"{one.get('reason')}: {one['message']}" for one in causes if one.get("message")), "")
+    causes = [
+        condition
+        for condition in status.get("conditions", ())
+        if (condition["type"], condition["status"]) == ("PodScheduled", "False")
+    ]
+    causes += [
+        container["state"]["waiting"] for container in status.get("containerStatuses", ()) if "waiting" in container["state"]
+    ]
+    return next((f"{cause.get('reason')}: {cause['message']}" for cause in causes if cause.get("message")), "")

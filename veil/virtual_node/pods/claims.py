@@ -51,10 +51,13 @@ class Provisioner:
             await delete_object(self._cluster.client, VOLUMES, volume)
 
     def _waits_for_us(self, claim: Obj) -> bool:
-        notes = claim["metadata"].get("annotations", {})
-        asked = notes.get("volume.kubernetes.io/storage-provisioner"), notes.get("volume.kubernetes.io/selected-node")
+        annotations = claim["metadata"].get("annotations", {})
+        selected = (
+            annotations.get("volume.kubernetes.io/storage-provisioner"),
+            annotations.get("volume.kubernetes.io/selected-node"),
+        )
         is_open = not claim["spec"].get("volumeName") and "deletionTimestamp" not in claim["metadata"]
-        return is_open and asked == (DRIVER, self._settings.node_name)
+        return is_open and selected == (DRIVER, self._settings.node_name)
 
     async def _provision(self, claim: Obj) -> None:
         metadata, spec = claim["metadata"], claim["spec"]

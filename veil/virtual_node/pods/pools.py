@@ -21,7 +21,7 @@ LOOK_S = 20.0
 
 
 def wanted_pools(settings: VirtualNodeSettings, mark: str) -> dict[str, Obj]:
-    """Returns the specs by name."""
+    """Returns the specs of the wanted TaskPools, by name."""
     values, pools = settings.pool, {}
     for opened in settings.namespaces.values() if values.enabled else ():
         name = _pool_name(values, opened, mark)
@@ -47,11 +47,14 @@ async def why_no_slot(remote: Obj, veil: RemoteNamespace) -> str:
     if pool is None or condition(remote, "PodScheduled"):  # it has a cause of its own
         return ""
     slots = (await veil.client.list(INSTANCES, veil.name, labels=f"{LABEL_WORKLOAD}={pool}"))["items"]
-    return next((cause_of(one) for one in slots if not one.get("status", {}).get("node")), "")
+    return next((cause_of(slot) for slot in slots if not slot.get("status", {}).get("node")), "")
 
 
 def _pool_name(values: PoolValues, opened: OpenedNamespace, mark: str) -> str:
-    """Another slot or list of hosts gives another pool, because a change of them would fail running tasks."""
+    """Returns the pool's name.
+
+    Another slot or list of hosts gives another pool, because a change of them would fail running tasks.
+    """
     fixed = msgspec.json.encode([mark, values.slot, opened.organisations], order="sorted")
     return f"pool-{hashlib.sha256(fixed).hexdigest()[:12]}"
 
@@ -72,7 +75,7 @@ async def _settle(wanted: dict[str, Obj], veil: RemoteNamespace) -> bool:
         pool = veil.marked(TASKPOOLS, {"metadata": {"name": name}, "spec": spec})
         await veil.client.apply(TASKPOOLS, pool, manager=COMPONENT, force=True)
     outdated = {pool["metadata"]["name"]: pool for pool in await veil.own(TASKPOOLS) if pool["metadata"]["name"] not in wanted}
-    statuses = [one.get("status", {}) for one in await veil.own(WORKLOADS)] if outdated else []
+    statuses = [workload.get("status", {}) for workload in await veil.own(WORKLOADS)] if outdated else []
     busy = {status["taskPool"]["name"] for status in statuses if "taskPool" in status and "ended" not in status}
     for name in outdated.keys() - busy:
         await delete_object(veil.client, TASKPOOLS, outdated[name])

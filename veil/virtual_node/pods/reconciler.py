@@ -1,7 +1,8 @@
 """Keeps each Pod of the Node and its remote Pod alike.
 
 It acts on an absence only if it has seen a whole list, so an outage of either API ends nothing. A Pod ends or disappears in
-Kubernetes only after its remote Pod has, and Veil removes that only on its host's word. So no successor starts beside it.
+Kubernetes only after its remote Pod has, and Veil removes that only once its host has confirmed the end. So no successor starts
+beside it.
 """
 
 import asyncio
@@ -113,11 +114,14 @@ class RemotePods:
         return StatusDraft(pod, self._settings.address, rfc3339(self._cluster.clock.now_s()))
 
     def _is_reachable(self, uid: str, *, has_address: bool) -> bool:
-        """A Pod without an address has no link, and is reached through the home node's API alone."""
+        """True if the Pod can be reached.
+
+        A Pod without an address has no link, and is reached through the home node's API alone.
+        """
         return self.stand_ins.is_linked(uid) if has_address else self._veil.pods.is_current
 
     def _time_until_unready_s(self, pod: Obj) -> float | None:
-        """Returns None unless the Pod runs and cannot be reached."""
+        """Returns how long a running Pod that cannot be reached still counts as ready; None for any other Pod."""
         uid, now_s = pod["metadata"]["uid"], self._cluster.clock.monotonic_s()
         if pod["status"]["phase"] != "Running" or self._is_reachable(uid, has_address="podIP" in pod["status"]):
             self._unreached_since_s.pop(uid, None)
@@ -125,14 +129,14 @@ class RemotePods:
         return max(0.0, self._unreached_since_s.setdefault(uid, now_s) + UNREADY_AFTER_S - now_s)
 
     async def _cut_off_without_veil(self, pod: Obj) -> None:
-        """A Service may select the stand-in too, which follows the Pod's readiness."""
+        """Marks the Pod as not ready without asking Veil, and its stand-in too, because a Service may select that."""
         draft = self._draft_of(pod)
         draft.cut_off()
         await self._keep_connected(pod, draft, has_address="podIP" in pod["status"])
         await self._write(pod, draft)
 
     async def _find(self, uid: str) -> Obj | None:
-        """The mirror is a moment behind a creation."""
+        """Asks Veil's API for the remote Pod, because the mirror is a moment behind a creation."""
         return await self._veil.client.find(PODS, remote_name(uid), self._veil.name)
 
     async def _forget(self, uid: str) -> None:
@@ -144,7 +148,7 @@ class RemotePods:
         self._unreached_since_s.pop(uid, None)
 
     async def _keep_running(self, pod: Obj, remote: Obj | None, draft: StatusDraft) -> float | None:
-        """Returns when to look again."""
+        """Creates or follows the remote Pod, and enforces the Pod's deadline. Returns when to look again."""
         limit_s = pod["spec"].get("activeDeadlineSeconds")
         left_s = None if limit_s is None else float(limit_s) - self._age_s(pod)
         if left_s is not None and left_s <= 0 and not (remote and has_ended(remote)):
@@ -178,8 +182,10 @@ class RemotePods:
             await self._cluster.report(pod, "Refused", _words(error))
             return
         draft.follow(remote, address=network.address, is_reachable=not network.address)
-        said = f"Sent to Veil as {self._veil.name}/{remote['metadata']['name']}, with its ConfigMaps and Secrets as they are now"
-        await self._cluster.report(pod, "Submitted", said, normal=True)
+        message = (
+            f"Sent to Veil as {self._veil.name}/{remote['metadata']['name']}, with its ConfigMaps and Secrets as they are now"
+        )
+        await self._cluster.report(pod, "Submitted", message, normal=True)
 
     async def _follow(self, pod: Obj, remote: Obj, draft: StatusDraft) -> None:
         address = remote["spec"].get("uplink", {}).get("address", "")
@@ -202,13 +208,13 @@ class RemotePods:
                 await self._cluster.report(pod, "Refused", f"{container['name']}: {_words(error)}")
 
     async def _explain(self, pod: Obj, remote: Obj) -> None:
-        """Writes Events. Every Pod is without a host for a moment, which needs none."""
+        """Writes Events about what the Pod waits for. Every Pod lacks a host for a moment, which gets no Event."""
         if not holds(remote, "PodScheduled") and self._age_s(pod) >= RETRY_S:
             causes = cause_of(remote), await why_no_slot(remote, self._veil)
             await self._cluster.report(pod, "NoHost", "; ".join(filter(None, causes)) or "Veil is looking for a host")
-        for one in (*remote["status"].get("initContainerStatuses", ()), *remote["status"].get("containerStatuses", ())):
-            if (waiting := one["state"].get("waiting")) and waiting["reason"] not in _USUAL_WAITS:
-                await self._cluster.report(pod, waiting["reason"], f"{one['name']}: {waiting.get('message', 'it waits')}")
+        for container in (*remote["status"].get("initContainerStatuses", ()), *remote["status"].get("containerStatuses", ())):
+            if (waiting := container["state"].get("waiting")) and waiting["reason"] not in _USUAL_WAITS:
+                await self._cluster.report(pod, waiting["reason"], f"{container['name']}: {waiting.get('message', 'it waits')}")
         for message in unhonoured(pod, remote):
             await self._cluster.report(pod, "NotHonoured", message)
 
@@ -224,16 +230,21 @@ class RemotePods:
                 await self._cluster.report(pod, "NetworkNotReady", _words(error))
 
     async def _give_up(self, pod: Obj, draft: StatusDraft, reason: str, message: str) -> None:
-        """The next look stops the remote Pod, so the reason is stored before anything is deleted."""
+        """Notes why the Pod has to fail. Only the next pass stops the remote Pod, so the reason is stored before any deletion."""
         draft.stop(reason, message)
         await self._cluster.report(pod, reason, message)
 
     async def _keep_ended(self, pod: Obj, remote: Obj | None, draft: StatusDraft) -> None:
-        """The remote Pod stays for its logs, unless it still runs because another party has ended the Pod."""
+        """Handles a Pod that has ended, and removes its stand-in.
+
+        The remote Pod stays for its logs, unless it still runs because another party has ended the Pod.
+        """
         if remote is not None and has_ended(remote):
             draft.follow(remote)
             await self._write(pod, draft)
-        elif remote is not None and any("running" in one["state"] for one in pod["status"].get("containerStatuses", ())):
+        elif remote is not None and any(
+            "running" in container["state"] for container in pod["status"].get("containerStatuses", ())
+        ):
             await self._delete_remote(remote, _grace_s(pod))
         await self.stand_ins.remove(pod)
 
@@ -256,7 +267,7 @@ class RemotePods:
             await delete_object(self._veil.client, PODS, remote, grace_s=grace_s)
 
     async def _write(self, pod: Obj, draft: StatusDraft) -> bool:
-        """False if the Pod has changed meanwhile. The mirror then asks for another look."""
+        """Writes the status. Returns False if the Pod has changed meanwhile: the mirror then queues it again."""
         try:
             if (new := draft.pod()) != pod:
                 await self._cluster.client.update(PODS, new, subresource="status")
@@ -272,7 +283,7 @@ class RemotePods:
 
 
 def _grace_s(pod: Obj) -> int:
-    """Returns the time that a Pod's containers get to end. It is never 0, with which Veil would not wait for the host's word."""
+    """Returns the time that a Pod's containers get to end. It is never 0, with which Veil would not wait for the host."""
     return max(1, int(pod["metadata"].get("deletionGracePeriodSeconds", pod["spec"].get("terminationGracePeriodSeconds", 30))))
 
 

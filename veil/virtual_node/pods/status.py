@@ -25,7 +25,7 @@ _UNKNOWN_END = {"exitCode": 137, "reason": "ContainerStatusUnknown", "message": 
 
 def condition(pod: Obj, kind: str) -> Obj:
     """Returns the Pod's condition of this type; empty if it has none."""
-    return next((one for one in pod["status"].get("conditions", ()) if one["type"] == kind), {})
+    return next((entry for entry in pod["status"].get("conditions", ()) if entry["type"] == kind), {})
 
 
 def holds(pod: Obj, kind: str) -> bool:
@@ -42,9 +42,14 @@ def cause_of(obj: Obj) -> str:
 
 
 def started_containers(pod: Obj) -> set[str]:
-    """Returns the names of those that run or have run."""
-    containers = (one for name in _LISTS.values() for one in pod["status"].get(name, ()))
-    states = ((one["name"], state) for one in containers for key in ("state", "lastState") for state in one.get(key, {}).values())
+    """Returns the names of the containers that run or have run."""
+    containers = (container for name in _LISTS.values() for container in pod["status"].get(name, ()))
+    states = (
+        (container["name"], state)
+        for container in containers
+        for key in ("state", "lastState")
+        for state in container.get(key, {}).values()
+    )
     return {name for name, state in states if state.get("startedAt")}
 
 
@@ -52,8 +57,8 @@ class StatusDraft:
     """Changes a copy of a Pod's status at the time ``now``. It keeps what others have written there."""
 
     def __init__(self, pod: Obj, host_address: str, now: str) -> None:
-        first = {"startTime": now, "hostIP": host_address, "hostIPs": [{"ip": host_address}], "conditions": []}
-        self._status: Obj = first | deepcopy(pod["status"])
+        defaults = {"startTime": now, "hostIP": host_address, "hostIPs": [{"ip": host_address}], "conditions": []}
+        self._status: Obj = defaults | deepcopy(pod["status"])
         self._pod = pod | {"status": self._status}
         self._now = now
         self._is_reachable = True
@@ -61,39 +66,39 @@ class StatusDraft:
         self._usual_wait = "PodInitializing" if pod["spec"].get("initContainers") else "ContainerCreating"
         for kind, name in _LISTS.items():
             if kind in pod["spec"]:
-                self._status.setdefault(name, [self._unstarted(one) for one in pod["spec"][kind]])
+                self._status.setdefault(name, [self._unstarted(container) for container in pod["spec"][kind]])
 
     def refuse(self, message: str) -> None:
-        """The Pod stays Pending, because its controller would replace a failed one at once."""
+        """Notes that the Pod is refused. It stays Pending, because its controller would replace a failed one at once."""
         self._set(SUBMITTED, is_true=False, reason="Refused", message=message)
-        for one in self._containers():
-            one["state"] = {"waiting": {"reason": "CreateContainerConfigError", "message": message}}
+        for container in self._containers():
+            container["state"] = {"waiting": {"reason": "CreateContainerConfigError", "message": message}}
 
     def follow(self, remote: Obj, *, address: str = "", is_reachable: bool = True) -> None:
         """Takes over what the remote Pod reports. A Pod that is ready stays so until :meth:`cut_off`."""
-        theirs = remote["status"]
+        remote_status = remote["status"]
         self._is_reachable = is_reachable or holds(self._pod, "ContainersReady")
         if not holds(self._pod, SUBMITTED):
             self._set(SUBMITTED, is_true=True)
-            for one in self._containers():
-                one["state"] = {"waiting": {"reason": self._usual_wait}}
+            for container in self._containers():
+                container["state"] = {"waiting": {"reason": self._usual_wait}}
         if address:
             self._status |= {"podIP": address, "podIPs": [{"ip": address}]}
-        reports = {one["name"]: one for name in _LISTS.values() for one in theirs.get(name, ())}
-        for one in self._containers():
-            if (report := reports.get(one["name"])) and _progress(report) >= _progress(one):
-                one.update(deepcopy(report))
-            elif "running" in one["state"]:
-                one["ready"] = False
+        reports = {container["name"]: container for name in _LISTS.values() for container in remote_status.get(name, ())}
+        for container in self._containers():
+            if (report := reports.get(container["name"])) and _progress(report) >= _progress(container):
+                container.update(deepcopy(report))
+            elif "running" in container["state"]:
+                container["ready"] = False
         self.follow_ephemeral(remote)
         if has_ended(self._pod) or holds(self._pod, STOPPING):
             return
-        if has_ended(remote) or (theirs.get("phase") == "Running" and self._is_reachable):
-            self._status["phase"] = theirs["phase"]
-        if theirs.get("phase") == "Failed" and theirs.get("reason") in _DISRUPTIONS:
-            self._fail(theirs["reason"], theirs.get("message", ""))
+        if has_ended(remote) or (remote_status.get("phase") == "Running" and self._is_reachable):
+            self._status["phase"] = remote_status["phase"]
+        if remote_status.get("phase") == "Failed" and remote_status.get("reason") in _DISRUPTIONS:
+            self._fail(remote_status["reason"], remote_status.get("message", ""))
             self.end()
-        elif theirs.get("phase") == "Failed":
+        elif remote_status.get("phase") == "Failed":
             self._status["message"] = cause_of(remote)
 
     def follow_ephemeral(self, remote: Obj) -> None:
@@ -114,7 +119,7 @@ class StatusDraft:
         self._status.setdefault(_EPHEMERAL, []).append(self._unstarted(container) | {"state": {"terminated": end}})
 
     def cut_off(self) -> None:
-        """The Pod has been unreachable for long. It is not ready, and keeps its phase, because it may well run."""
+        """Notes that the Pod has been unreachable for long. It is not ready, but keeps its phase, because it may well run."""
         self._is_cut_off = True
         for container in self._containers():
             if "running" in container["state"]:
@@ -125,29 +130,33 @@ class StatusDraft:
         self._set(STOPPING, is_true=True, reason=reason, message=message)
 
     def end(self) -> None:
-        """Nothing of the Pod runs."""
-        for one in (*self._containers(), *self._status.get(_EPHEMERAL, ())):
-            if "terminated" not in one["state"]:
-                unknown = _UNKNOWN_END | one["state"].get("running", {}) | {"finishedAt": self._now}
-                one.update(state={"terminated": unknown}, ready=False, started=False)
+        """Notes that nothing of the Pod runs, and sets its final phase."""
+        for container in (*self._containers(), *self._status.get(_EPHEMERAL, ())):
+            if "terminated" not in container["state"]:
+                unknown = _UNKNOWN_END | container["state"].get("running", {}) | {"finishedAt": self._now}
+                container.update(state={"terminated": unknown}, ready=False, started=False)
         if has_ended(self._pod):
             return
         if cause := condition(self._pod, STOPPING):
             self._fail(cause["reason"], cause["message"])
         else:
-            codes = (one["state"]["terminated"]["exitCode"] for one in self._status["containerStatuses"])
+            codes = (container["state"]["terminated"]["exitCode"] for container in self._status["containerStatuses"])
             self._status["phase"] = "Failed" if any(codes) else "Succeeded"
 
     def pod(self) -> Obj:
         """Returns the Pod with the new status, and the conditions that follow from it."""
         spec, inits = self._pod["spec"], self._status.get("initContainerStatuses", ())
-        sidecars = {one["name"] for one in spec.get("initContainers", ()) if one.get("restartPolicy") == "Always"}
-        lasting = [one for one in inits if one["name"] in sidecars] + self._status["containerStatuses"]
-        incomplete = [one["name"] for one in inits if not one.get("started" if one["name"] in sidecars else "ready")]
+        sidecars = {
+            container["name"] for container in spec.get("initContainers", ()) if container.get("restartPolicy") == "Always"
+        }
+        lasting = [container for container in inits if container["name"] in sidecars] + self._status["containerStatuses"]
+        incomplete = [
+            container["name"] for container in inits if not container.get("started" if container["name"] in sidecars else "ready")
+        ]
         if holds(self._pod, "Initialized") or self._status["phase"] in ("Running", "Succeeded"):
             incomplete = []
-        unready = [one["name"] for one in lasting if not (one["ready"] and self._is_reachable)]
-        gates = [one["conditionType"] for one in spec.get("readinessGates", ()) if not holds(self._pod, one["conditionType"])]
+        unready = [container["name"] for container in lasting if not (container["ready"] and self._is_reachable)]
+        gates = [gate["conditionType"] for gate in spec.get("readinessGates", ()) if not holds(self._pod, gate["conditionType"])]
         self._set("PodScheduled", is_true=True)
         self._set("PodReadyToStartContainers", is_true=holds(self._pod, SUBMITTED) and not has_ended(self._pod))
         self._set_unless("Initialized", incomplete, "ContainersNotInitialized", "containers with incomplete status")
@@ -163,31 +172,36 @@ class StatusDraft:
         return self._pod
 
     def _containers(self) -> list[Obj]:
-        return [one for name in _LISTS.values() for one in self._status.get(name, ())]
+        return [container for name in _LISTS.values() for container in self._status.get(name, ())]
 
     def _unstarted(self, container: Obj) -> Obj:
-        named = {"name": container["name"], "image": container["image"], "imageID": "", "lastState": {}}
-        return named | {"ready": False, "started": False, "restartCount": 0, "state": {"waiting": {"reason": self._usual_wait}}}
+        identity = {"name": container["name"], "image": container["image"], "imageID": "", "lastState": {}}
+        return identity | {
+            "ready": False,
+            "started": False,
+            "restartCount": 0,
+            "state": {"waiting": {"reason": self._usual_wait}},
+        }
 
     def _fail(self, reason: str, message: str) -> None:
         self._status |= {"phase": "Failed", "reason": reason, "message": message}
         if reason != DEADLINE:  # a Job's podFailurePolicy can then tell the program's fault from another
             self._set("DisruptionTarget", is_true=True, reason=reason, message=message)
 
-    def _set_unless(self, kind: str, names: list[str], reason: str, what: str) -> None:
+    def _set_unless(self, kind: str, names: list[str], reason: str, description: str) -> None:
         if names:
-            self._set(kind, is_true=False, reason=reason, message=f"{what}: [{' '.join(names)}]")
+            self._set(kind, is_true=False, reason=reason, message=f"{description}: [{' '.join(names)}]")
         else:
             self._set(kind, is_true=True)
 
     def _set(self, kind: str, *, is_true: bool, **words: str) -> None:
-        if not (found := condition(self._pod, kind)):
-            self._status["conditions"].append(found := {"type": kind})
-        if found.get("status") != str(is_true):
-            found |= {"status": str(is_true), "lastTransitionTime": self._now}
-        found.pop("reason", None)
-        found.pop("message", None)
-        found |= words
+        if not (entry := condition(self._pod, kind)):
+            self._status["conditions"].append(entry := {"type": kind})
+        if entry.get("status") != str(is_true):
+            entry |= {"status": str(is_true), "lastTransitionTime": self._now}
+        entry.pop("reason", None)
+        entry.pop("message", None)
+        entry |= words
 
 
 def _progress(container: Obj) -> tuple[int, int]:

@@ -33,12 +33,15 @@ def admit(pod: Obj, settings: VirtualNodeSettings) -> OpenedNamespace:
 
 
 def closed(namespace: str) -> str:
-    """Returns what a user of a namespace reads that the chart does not name."""
+    """Returns the message for a namespace that the chart has not opened."""
     return f"the namespace {namespace} is not opened for Veil: ask an administrator to add it to the chart's value `namespaces`"
 
 
 def joins_network(pod: Obj, opened: OpenedNamespace) -> bool:
-    """True if the Pod gets an address in its cluster. A dataset's site allows no such way out."""
+    """True if the Pod gets an address in its cluster.
+
+    A Pod with a dataset gets none, because its site allows no such connection.
+    """
     return bool(opened.organisations) and not has_dataset(pod)
 
 
@@ -51,7 +54,7 @@ def _obstacles(pod: Obj, settings: VirtualNodeSettings) -> Iterator[str]:
     if spec.get("runtimeClassName", "" if settings.taint else CLASS) != CLASS:
         yield f"a Pod leaves its cluster only if it asks to: set runtimeClassName: {CLASS}, or keep the Pod off this node"
     shared = [name for name in ("hostNetwork", "hostPID", "hostIPC") if spec.get(name)]
-    if any(port.get("hostPort") for one in containers_of(pod) for port in one.get("ports", ())):
+    if any(port.get("hostPort") for container in containers_of(pod) for port in container.get("ports", ())):
         shared.append("hostPort")
     for name in shared:
         yield f"{name} would use another organisation's machine: remove it"
@@ -68,9 +71,11 @@ def _is_dataset(volume: Obj) -> bool:
 def unhonoured(pod: Obj, remote: Obj) -> Iterator[str]:
     """Yields what a Pod asks for in vain, although it runs as ``remote``."""
     spec = pod["spec"]
-    if any(one.get("stdin") or one.get("tty") for one in spec["containers"]):
+    if any(container.get("stdin") or container.get("tty") for container in spec["containers"]):
         yield "a container's own program gets no input or terminal: use kubectl exec"
     if spec.get("setHostnameAsFQDN"):
         yield "the host name has no domain, despite setHostnameAsFQDN"
-    if [one["image"] for one in spec["containers"]] != [one["image"] for one in remote["spec"]["containers"]]:
+    if [container["image"] for container in spec["containers"]] != [
+        container["image"] for container in remote["spec"]["containers"]
+    ]:
         yield "the Pod keeps the images with which it started: delete it, and create it again"

@@ -32,17 +32,19 @@ class DownwardApi:
         part, _, name = path.partition(".")
         if part == "status":
             return self.pod_address if name.startswith("podIP") else self.host_address
-        found = self.pod[part].get(name, "")
-        if not isinstance(found, dict):
-            return str(found)
+        value = self.pod[part].get(name, "")
+        if not isinstance(value, dict):
+            return str(value)
         if key:
-            return str(found.get(key, ""))
-        return "\n".join(f"{one}={json.dumps(text, ensure_ascii=False)}" for one, text in sorted(found.items()))
+            return str(value.get(key, ""))
+        return "\n".join(f"{entry_key}={json.dumps(text, ensure_ascii=False)}" for entry_key, text in sorted(value.items()))
 
     def _resource(self, reference: Obj, container: str) -> str:
-        """Without a limit, a kubelet reports what its Node has."""
+        """Returns the value of a ``resourceFieldRef``. Without a limit it is what the Node has, as with a kubelet."""
         name = reference.get("containerName") or container
-        resources = next((one.get("resources", {}) for one in containers_of(self.pod) if one["name"] == name), None)
+        resources = next(
+            (candidate.get("resources", {}) for candidate in containers_of(self.pod) if candidate["name"] == name), None
+        )
         if resources is None:
             raise InvalidInput(f"a resourceFieldRef names the container {name}, which the Pod does not have")
         kind, _, resource = reference["resource"].partition(".")

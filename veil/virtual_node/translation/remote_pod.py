@@ -18,13 +18,13 @@ from veil.virtual_node.translation.variables import ContainerVariables
 from veil.virtual_node.translation.volume_files import VolumeFiles
 
 TOKEN_CPU = Fraction(1, 10)
-"""Charts request so little without meaning a limit. A host would make it one, so such a request stays behind."""
+"""A CPU request up to this size, without a limit, is dropped. Charts mean no limit by it, but a host would make it one."""
 
-_OF_SCHEDULER = {"affinity", "nodeName", "nodeSelector", "overhead", "preemptionPolicy", "priority", "priorityClassName"}
-_OF_SCHEDULER |= {"runtimeClassName", "schedulerName", "schedulingGates", "tolerations", "topologySpreadConstraints", "os"}
+_SCHEDULER_FIELDS = {"affinity", "nodeName", "nodeSelector", "overhead", "preemptionPolicy", "priority", "priorityClassName"}
+_SCHEDULER_FIELDS |= {"runtimeClassName", "schedulerName", "schedulingGates", "tolerations", "topologySpreadConstraints", "os"}
 _DONE_HERE = {"activeDeadlineSeconds", "automountServiceAccountToken", "enableServiceLinks", "ephemeralContainers"}
 _DONE_HERE |= {"readinessGates", "serviceAccount", "serviceAccountName", "setHostnameAsFQDN", "subdomain"}
-_OF_CONTAINER = {"envFrom", "resizePolicy", "stdin", "stdinOnce", "tty"}
+_DROPPED_CONTAINER_FIELDS = {"envFrom", "resizePolicy", "stdin", "stdinOnce", "tty"}
 
 
 def remote_pod(pod: Obj, sources: PodSources, network: PodNetwork, opened: OpenedNamespace, settings: VirtualNodeSettings) -> Obj:
@@ -35,19 +35,21 @@ def remote_pod(pod: Obj, sources: PodSources, network: PodNetwork, opened: Opene
     files = VolumeFiles(sources, downward, network.token, network.authority)
     logins = list(files.logins(pod))
     hostname = written.get("hostname") or host_name(metadata["name"].replace(".", "-"))
-    spec = _without(written, _OF_SCHEDULER | _DONE_HERE) | {
+    spec = _without(written, _SCHEDULER_FIELDS | _DONE_HERE) | {
         "once": True,
         "hostname": hostname,
         "volumes": [*map(files.remote, mounted_volumes(pod)), *logins],
         "imagePullSecrets": [{"name": login["name"]} for login in logins],
     }
     for kind in ("initContainers", "containers"):
-        spec[kind] = [_container(one, ContainerVariables(one, sources, downward)) for one in written.get(kind, ())]
+        spec[kind] = [
+            _container(container, ContainerVariables(container, sources, downward)) for container in written.get(kind, ())
+        ]
     if network.address and written.get("dnsPolicy", "ClusterFirst").startswith("ClusterFirst"):
         spec |= {"dnsPolicy": "None", "dnsConfig": _resolver(pod, settings.network)}
     if network.address and "subdomain" in written:
-        in_full = f"{hostname}.{written['subdomain']}.{metadata['namespace']}.svc.{settings.network.domain}"
-        spec["hostAliases"] = [{"ip": network.address, "hostnames": [in_full, hostname]}, *written.get("hostAliases", ())]
+        full_name = f"{hostname}.{written['subdomain']}.{metadata['namespace']}.svc.{settings.network.domain}"
+        spec["hostAliases"] = [{"ip": network.address, "hostnames": [full_name, hostname]}, *written.get("hostAliases", ())]
     annotations = {"veil.dev/organisations": ",".join(opened.organisations)} if opened.organisations else {}
     return {"metadata": {"name": remote_name(metadata["uid"]), "annotations": annotations}, "spec": _filled(spec) | network.spec}
 
@@ -63,13 +65,15 @@ def remote_ephemeral(container: Obj, pod: Obj, sources: PodSources, settings: Vi
 def _without_account(pod: Obj) -> Obj:
     """Leaves out the volume that Kubernetes adds for the API. A dataset's site would count it as a change of the program."""
     pod = deepcopy(pod)
-    for one in containers_of(pod):
-        one["volumeMounts"] = [mount for mount in one.get("volumeMounts", ()) if not mount["name"].startswith("kube-api-access-")]
+    for container in containers_of(pod):
+        container["volumeMounts"] = [
+            mount for mount in container.get("volumeMounts", ()) if not mount["name"].startswith("kube-api-access-")
+        ]
     return pod
 
 
 def _container(container: Obj, variables: ContainerVariables) -> Obj:
-    new = _without(container, _OF_CONTAINER) | {
+    new = _without(container, _DROPPED_CONTAINER_FIELDS) | {
         "env": [{"name": name, "value": literal(value)} for name, value in variables.values.items()],
         "volumeMounts": [_mount(mount, variables) for mount in container.get("volumeMounts", ())],
         "resources": _resources(container.get("resources", {})),
@@ -103,14 +107,14 @@ def _resources(resources: Obj) -> Obj:
 
 
 def _figures(written: Obj) -> Obj:
-    """Kubernetes rounds a fraction of a byte up, and takes 0 for no figure."""
+    """Returns requests or limits as Kubernetes reads them: a fraction of a byte is rounded up, and 0 is left out."""
     return {name: text if name == "cpu" else str(ceil(amount(text))) for name, text in written.items() if amount(text)}
 
 
 def _resolver(pod: Obj, network: NetworkValues) -> Obj:
     own, domain = pod["spec"].get("dnsConfig", {}), network.domain
     searches = (*searched_domains(pod["metadata"]["namespace"], domain), *own.get("searches", ()))
-    options = {one["name"]: one for one in ({"name": "ndots", "value": str(NDOTS)}, *own.get("options", ()))}
+    options = {option["name"]: option for option in ({"name": "ndots", "value": str(NDOTS)}, *own.get("options", ()))}
     return {
         "nameservers": list(dict.fromkeys((network.dns, *own.get("nameservers", ()))))[:3],
         "searches": list(dict.fromkeys(searches)),

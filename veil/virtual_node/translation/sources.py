@@ -27,7 +27,7 @@ class PodSources:
     """Holds what the cluster had when the Pod started."""
 
     contents: dict[tuple[str, str], dict[str, bytes]] = field(default_factory=dict)
-    """Those of ConfigMaps and Secrets, by kind and name."""
+    """The contents of ConfigMaps and Secrets, by kind and name."""
     claims: dict[str, str] = field(default_factory=dict)
     """Each claim's name in Veil."""
     services: list[Obj] = field(default_factory=list)
@@ -38,14 +38,14 @@ class PodSources:
         Raises InvalidInput for what is missing and not optional.
         """
         ((resource, name, reference),) = _references(source)
-        found = self.contents.get((resource.kind, name))
+        contents = self.contents.get((resource.kind, name))
         keys = [reference["key"]] if "key" in reference else [item["key"] for item in reference.get("items", ())]
         if not reference.get("optional"):
-            if found is None:
+            if contents is None:
                 raise InvalidInput(f'{resource.kind.lower()} "{name}" not found: create it')
-            if absent := [key for key in keys if key not in found]:
+            if absent := [key for key in keys if key not in contents]:
                 raise InvalidInput(f'{resource.kind.lower()} "{name}" has no key {absent[0]}: add it')
-        return {key: content for key, content in (found or {}).items() if key in keys or not keys}
+        return {key: content for key, content in (contents or {}).items() if key in keys or not keys}
 
 
 def names_object(source: Obj) -> bool:
@@ -55,7 +55,7 @@ def names_object(source: Obj) -> bool:
 
 def mounted_volumes(pod: Obj) -> list[Obj]:
     """Returns the volumes that a container uses. No other leaves the cluster."""
-    used = {mount["name"] for one in containers_of(pod) for mount in one.get("volumeMounts", ())}
+    used = {mount["name"] for container in containers_of(pod) for mount in container.get("volumeMounts", ())}
     return [volume for volume in pod["spec"].get("volumes", ()) if volume["name"] in used]
 
 
@@ -65,11 +65,13 @@ def parts_of(volume: Obj) -> list[Obj]:
 
 
 async def gather(client: ApiClient, pod: Obj, opened: OpenedNamespace) -> PodSources:
-    """Raises InvalidInput for a Secret or a claim that the Pod cannot take along."""
+    """Reads the objects that the Pod names. Raises InvalidInput for a Secret or a claim that it cannot take along."""
     namespace, sources = pod["metadata"]["namespace"], PodSources()
-    for resource, name in dict.fromkeys((kind, name) for one in _sources(pod) for kind, name, _ in _references(one)):
+    for resource, name in dict.fromkeys((kind, name) for source in _sources(pod) for kind, name, _ in _references(source)):
         if name and (obj := await client.find(resource, name, namespace)) is not None:
-            sources.contents[resource.kind, name] = _of_secret(obj, opened) if resource == CORE_SECRETS else _of_config_map(obj)
+            sources.contents[resource.kind, name] = (
+                _secret_contents(obj, opened) if resource == CORE_SECRETS else _config_map_contents(obj)
+            )
     for volume in mounted_volumes(pod):
         if claim := volume.get("persistentVolumeClaim"):
             sources.claims[claim["claimName"]] = await _remote_claim(client, claim["claimName"], namespace)
@@ -83,7 +85,7 @@ async def gather(client: ApiClient, pod: Obj, opened: OpenedNamespace) -> PodSou
 
 
 async def _require_no_policy(client: ApiClient, pod: Obj) -> None:
-    """Without a stand-in, the cluster sees none of a Pod's traffic."""
+    """Raises InvalidInput if a NetworkPolicy selects the Pod: without a stand-in, the cluster sees none of its traffic."""
     for policy in (await client.list(KUBERNETES_POLICIES, pod["metadata"]["namespace"]))["items"]:
         if selects(policy["spec"].get("podSelector", {}), pod["metadata"].get("labels", {})):
             name = policy["metadata"]["name"]
@@ -104,11 +106,11 @@ def _references(source: Obj) -> Iterator[tuple[Resource, str, Obj]]:
         yield _REFERENCES[name], source[name].get("secretName") or source[name].get("name", ""), source[name]
 
 
-def _of_config_map(obj: Obj) -> dict[str, bytes]:
+def _config_map_contents(obj: Obj) -> dict[str, bytes]:
     return {key: text.encode() for key, text in obj.get("data", {}).items()} | _decoded(obj.get("binaryData", {}))
 
 
-def _of_secret(secret: Obj, opened: OpenedNamespace) -> dict[str, bytes]:
+def _secret_contents(secret: Obj, opened: OpenedNamespace) -> dict[str, bytes]:
     name = secret["metadata"]["name"]
     if secret.get("type") in ("kubernetes.io/service-account-token", "bootstrap.kubernetes.io/token"):
         raise InvalidInput(f"the Secret {name} is a token of this cluster, and stays here: use the chart's value `apiAccounts`")
@@ -125,7 +127,7 @@ def _decoded(data: Obj) -> dict[str, bytes]:
 
 
 async def _remote_claim(client: ApiClient, name: str, namespace: str) -> str:
-    """A claim's author can name any volume, so only the volume says whose it is."""
+    """Returns the claim's name in Veil. A claim's author can name any volume, so the volume has to name this claim too."""
     claim = await client.find(CORE_CLAIMS, name, namespace)
     if claim and claim["spec"].get("volumeName") and (volume := await client.find(VOLUMES, claim["spec"]["volumeName"])):
         source, holder = volume["spec"].get("csi", {}), volume["spec"].get("claimRef", {})

@@ -9,7 +9,10 @@ from veil.virtual_node.translation.downward import DownwardApi
 from veil.virtual_node.translation.sources import PodSources, names_object
 
 EXPANDED_MAX_CHARS = 1 << 20
-"""What a container's references may stand for together. Forty variables that each name the last one twice fill any memory."""
+"""How long a container's expanded references may be together.
+
+Forty variables that each name the last one twice fill any memory.
+"""
 
 
 class ContainerVariables:

@@ -27,15 +27,15 @@ class VolumeFiles:
         """Returns the volume of the remote Pod. Raises InvalidInput."""
         if claim := volume.get("persistentVolumeClaim"):
             return volume | {"persistentVolumeClaim": claim | {"claimName": self.sources.claims[claim["claimName"]]}}
-        given = next((volume[kind] for kind in FILE_VOLUMES if kind in volume), None)
-        if given is None:
+        source = next((volume[kind] for kind in FILE_VOLUMES if kind in volume), None)
+        if source is None:
             return volume
         parts = parts_of(volume)
         is_account = any("serviceAccountToken" in part for part in parts)
         files = {
             normpath(item["path"]): (item, data) for part in parts for item, data in self._files(part, is_account=is_account)
         }
-        inline: Obj = {"files": {}, "defaultMode": self._mode(given.get("defaultMode", 0o644))}
+        inline: Obj = {"files": {}, "defaultMode": self._mode(source.get("defaultMode", 0o644))}
         for path, (item, data) in files.items():
             try:
                 inline["files"][path] = data.decode()
@@ -47,14 +47,17 @@ class VolumeFiles:
 
     def logins(self, pod: Obj) -> Iterator[Obj]:
         """Yields a volume for each of the Pod's imagePullSecrets. As a kubelet does, it goes on without one that is missing."""
-        for number, named in enumerate(pod["spec"].get("imagePullSecrets", ())):
-            found = self.sources.chosen({"secret": named | {"optional": True}})
-            login = b'{"auths":%s}' % found[".dockercfg"] if ".dockercfg" in found else found.get(".dockerconfigjson")
+        for number, reference in enumerate(pod["spec"].get("imagePullSecrets", ())):
+            contents = self.sources.chosen({"secret": reference | {"optional": True}})
+            login = b'{"auths":%s}' % contents[".dockercfg"] if ".dockercfg" in contents else contents.get(".dockerconfigjson")
             if login:
                 yield {"name": f"veil-login-{number}", "secret": {"files": {"config.json": login.decode(errors="replace")}}}
 
     def _mode(self, written: int) -> int:
-        """A kubelet lets the fsGroup read each file. A host sets no group, but all of the Pod's programs are its members."""
+        """Returns a file's mode, which is readable for all if the Pod has an fsGroup.
+
+        A kubelet lets the fsGroup read each file. A host sets no group, but all of the Pod's programs are its members.
+        """
         has_group = "fsGroup" in self.downward.pod["spec"].get("securityContext", {})
         return written | 0o444 | (written & 0o010) >> 3 if has_group else written
 
