@@ -2,7 +2,7 @@
 
 The number follows from the registry's events alone, so all nodes agree on it, and nothing that a node says changes it. A node
 keeps its block until it leaves. The search for a free one begins at a place that depends on the node's key: so two clusters on
-one machine rarely meet, and the addresses of a node that has left rarely lead to the next one.
+one machine rarely use the same block, and the addresses of a node that has left rarely lead to the next one.
 
 Blocks exist only while the policy allows no node that would skip these events.
 

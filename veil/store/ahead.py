@@ -1,7 +1,7 @@
 """Stores the objects that home nodes have certified in a state channel (:mod:`veil.channel`) and that the chain lacks.
 
-An object counts as it is here only while the chain has no generation of it that is as high. Nothing is undone by a reorg: it is
-looked at anew what the chain has.
+An object here overrides the chain's only while the chain has no generation of it that is as high. A reorg undoes nothing here:
+the rows are compared with the chain again.
 """
 
 from collections.abc import Callable, Collection, Iterable, Mapping
@@ -17,25 +17,25 @@ NAMESPACE = KINDS["Namespace"]
 
 
 class Ahead:
-    """In memory: whoever gives these rows keeps them."""
+    """Holds the rows that are ahead of the chain, in memory only. The caller of :meth:`put` has to store them."""
 
     def __init__(self) -> None:
         self._rows: dict[Key, ObjectRow] = {}
         self.shown: dict[Key, ObjectRow | None] = {}
-        """In place of what the chain says; None for an object that is deleted here."""
+        """The rows that override the chain's; None for an object that is deleted here."""
 
     def __bool__(self) -> bool:
-        """Whether there is anything to look at: also after the last row went."""
+        """True if :meth:`look` has anything to do, which it may have even after the last row is gone."""
         return bool(self._rows or self.shown)
 
     def put(self, rows: Iterable[ObjectRow], gone: Iterable[Key]) -> None:
-        """Newer rows, one without an envelope for an object that is deleted; forget those ``gone``."""
+        """Adds newer rows, and forgets the objects ``gone``. A row without an envelope stands for a deleted object."""
         for key in gone:
             self._rows.pop(key, None)
         self._rows |= {(row.kind, row.object_id): row for row in rows}
 
     def generation(self, key: Key) -> int:
-        """The last that an object had here; 0 for none."""
+        """Returns the last generation that an object had here; 0 for none."""
         row = self._rows.get(key)
         return row.generation if row else 0
 
@@ -47,7 +47,7 @@ class Ahead:
         owner_in: Callable[[ObjectRow], Address],
         life_block: Callable[[bytes], int],
     ) -> Collection[Key]:
-        """Finds out what counts of the objects ``touched`` (None: of all), and returns those that it looked at.
+        """Decides for the objects ``touched`` (None: all) whether their rows override the chain's. Returns the keys it checked.
 
         ``ended`` gives the last generation of an object that the chain has deleted. A row from before its namespace's
         ``life_block`` was left by an earlier namespace of that name.
@@ -66,14 +66,17 @@ class Ahead:
     def _as_shown(
         self, row: ObjectRow, anchored: Mapping[Key, ObjectRow], owner_in: Callable[[ObjectRow], Address]
     ) -> ObjectRow | None:
-        """An object is whose the chain says; one that it does not know gets the ``owner_in`` its Namespace."""
-        space = anchored.get((NAMESPACE, namespace_object_id(namespace_of(row.object_id))))
-        if not row.envelope or space is None:
+        """Returns the row with its owner; None if the object is deleted, or its Namespace is not on the chain.
+
+        The owner is the one on the chain. For an object that the chain lacks, ``owner_in`` derives it from the Namespace.
+        """
+        namespace = anchored.get((NAMESPACE, namespace_object_id(namespace_of(row.object_id))))
+        if not row.envelope or namespace is None:
             return None
         before = anchored.get((row.kind, row.object_id))
-        return replace(row, owner=before.owner if before else owner_in(space))
+        return replace(row, owner=before.owner if before else owner_in(namespace))
 
 
 def _is_newer(row: ObjectRow, anchored: ObjectRow) -> bool:
-    """Whether ``row`` counts. An object that was deleted here and written on the chain since is there, whatever its number."""
+    """True if ``row`` overrides the chain's. A deletion here yields to a later write on the chain, whatever the generations."""
     return row.generation > anchored.generation and (bool(row.envelope) or row.block >= anchored.block)

@@ -1,4 +1,4 @@
-"""Says in words which weaker limits wait for the end of their notice (:mod:`veil.chain.events.notices`)."""
+"""Describes the weaker limits that are announced and not yet in force (:mod:`veil.chain.events.notices`)."""
 
 from contextlib import suppress
 
@@ -20,11 +20,11 @@ def _change(projection: Projection, row: NoticeRow) -> str:
     if row.what is Announced.ASK_FREELY:
         return f"the workloads of {row.key.decode()} may ask any node alone, as often as they like"
     if row.what is Announced.DECISION_LIMIT:
-        whose = "every namespace" if row.key == EVERY_NAMESPACE else f"the namespace with the id {row.key.hex()}"
-        return f"the limit of decisions for {whose} is {int(row.value) or 'removed'}"
+        scope = "every namespace" if row.key == EVERY_NAMESPACE else f"the namespace with the id {row.key.hex()}"
+        return f"the limit of decisions for {scope} is {int(row.value) or 'removed'}"
     with suppress(WireInvalid):
         policy = read_policy(row.value)
-        signers = " and ".join(one.name for one in policy.signers) or "none"
+        signers = " and ".join(signer.name for signer in policy.signers) or "none"
         unset = {"leastVersion": "none", "sealedByDefault": "off"}
         values = {**unset, **shown(policy), "signers": signers, "noticeSeconds": policy.notice_s}
         return "the policy has " + ", ".join(f"{name} {values[name]}" for name in weakened(projection.policy(), row.value))

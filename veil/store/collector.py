@@ -10,7 +10,7 @@ from contextlib import contextmanager
 
 @contextmanager
 def collector_paused() -> Iterator[None]:
-    """No collections inside; they go on after it. For work that makes no cycles and awaits nothing."""
+    """Pauses garbage collection inside the block. Use it for work that makes no cycles and awaits nothing."""
     if not gc.isenabled():
         yield
         return

@@ -27,14 +27,14 @@ logger = logging.getLogger(__name__)
 
 
 def open_cache(path: Path | None, schema: str, version: int) -> sqlite3.Connection:
-    """A cache with ``schema``; a file that is damaged or of another version is replaced by an empty one.
+    """Opens a cache with ``schema``. A file that is damaged or of another version is replaced by an empty one.
 
-    Its owner alone can read it. None keeps it in memory. Raises StorageUnavailable when the place cannot be written.
+    Its owner alone can read it. With ``path`` None it is in memory. Raises StorageUnavailable when the place cannot be written.
     """
     try:
         return _open_cache(path, schema, version)
     except (sqlite3.DatabaseError, _OtherVersion) as error:
-        if path is None or (isinstance(error, sqlite3.OperationalError) and not _damaged(error)):
+        if path is None or (isinstance(error, sqlite3.OperationalError) and not _is_damaged(error)):
             raise StorageUnavailable(f"{path}: {error}", hint="free space on the disk, or mount it") from error
         logger.warning("%s is rebuilt: %s", path, error)
         for file in _files(path):
@@ -46,7 +46,7 @@ class _OtherVersion(Exception):
     pass
 
 
-def _damaged(error: sqlite3.Error) -> bool:
+def _is_damaged(error: sqlite3.Error) -> bool:
     return getattr(error, "sqlite_errorcode", 0) & 0xFF in (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB, sqlite3.SQLITE_ERROR)
 
 
@@ -57,9 +57,9 @@ def _open_cache(path: Path | None, schema: str, version: int) -> sqlite3.Connect
     connection = _connect(path)
     try:
         connection.execute("PRAGMA synchronous=NORMAL")
-        found = connection.execute("PRAGMA user_version").fetchone()[0]
-        if found not in (0, version):
-            raise _OtherVersion(f"its schema is version {found}, this program's is {version}")
+        stored_version = connection.execute("PRAGMA user_version").fetchone()[0]
+        if stored_version not in (0, version):
+            raise _OtherVersion(f"its schema is version {stored_version}, this program's is {version}")
         connection.executescript(f"BEGIN IMMEDIATE; {schema} PRAGMA user_version={version}; COMMIT;")
     except BaseException:
         connection.close()
@@ -79,7 +79,7 @@ def _connect(path: Path | None) -> sqlite3.Connection:
 
 
 def open_durable(path: Path, migrations: Sequence[str]) -> sqlite3.Connection:
-    """A database whose commits survive power loss, readable by its owner only, brought up to ``migrations``.
+    """Opens a database whose commits survive power loss, and applies the missing ``migrations``. Only its owner can read it.
 
     Raises StorageUnavailable, or ConfigInvalid when the file is damaged or was written by a newer program.
     """
@@ -111,7 +111,7 @@ def open_durable(path: Path, migrations: Sequence[str]) -> sqlite3.Connection:
 
 
 def _make_private(path: Path) -> None:
-    """SQLite gives the files beside it the same mode when it makes them."""
+    """Creates the database's file if need be, with mode 0600. SQLite gives the files that it makes beside it the same mode."""
     os.close(os.open(path, os.O_RDWR | os.O_CREAT, 0o600))
     for file in _files(path):
         if file.exists():
@@ -131,7 +131,7 @@ def _migrate(connection: sqlite3.Connection, path: Path, migrations: Sequence[st
 
 
 def wipe(connection: sqlite3.Connection) -> None:
-    """Have what was deleted leave the disk now: its pages are overwritten, and the log beside the file is emptied.
+    """Removes deleted data from the disk now: its pages are overwritten, and the log beside the file is emptied.
 
     While another connection reads the log, that waits for the next call.
     """
@@ -143,7 +143,7 @@ def wipe(connection: sqlite3.Connection) -> None:
 
 @contextmanager
 def unsynced(connection: sqlite3.Connection) -> Iterator[None]:
-    """The block's commits to a durable database survive the process, and power loss only after :func:`sync`."""
+    """Commits without syncing inside the block. Such commits survive a crash, but power loss only after :func:`sync`."""
     connection.execute("PRAGMA synchronous=NORMAL")
     try:
         yield
@@ -152,22 +152,22 @@ def unsynced(connection: sqlite3.Connection) -> Iterator[None]:
 
 
 def sync(connection: sqlite3.Connection) -> None:
-    """Has all commits so far survive power loss. Raises StorageUnavailable.
+    """Makes all commits so far survive power loss. Raises StorageUnavailable.
 
     They are in the write-ahead log, or were synced when they left it. SQLite holds no lock on that file, which closing it here
     would release.
     """
     _, _, path = connection.execute("PRAGMA database_list").fetchone()
     try:
-        with open(f"{path}-wal", "rb") as written:
-            os.fdatasync(written.fileno())
+        with open(f"{path}-wal", "rb") as wal_file:
+            os.fdatasync(wal_file.fileno())
     except OSError as error:
         raise StorageUnavailable(f"a write to the node's database failed: {error}", hint="check the disk") from error
 
 
 @contextmanager
 def transaction(connection: sqlite3.Connection) -> Iterator[sqlite3.Connection]:
-    """All of the block's statements or none. Raises StorageUnavailable when the disk does not take them."""
+    """Commits all of the block's statements, or none. Raises StorageUnavailable when the disk cannot be written."""
     try:
         connection.execute("BEGIN IMMEDIATE")
         try:

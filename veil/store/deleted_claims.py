@@ -22,7 +22,7 @@ _CLAIM = KINDS["PersistentVolumeClaim"]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DeletedClaim:
-    """Is the last deleted claim of a name that had data."""
+    """Describes the last deleted claim of a name that had data."""
 
     envelope: Envelope
     name: str
@@ -41,12 +41,12 @@ class DeletedClaim:
 
 
 def deleted_claims(projection: Projection) -> Iterator[DeletedClaim]:
-    """Yields those of all names, however old."""
+    """Yields the last deleted claim of each name, however old."""
     return filter(None, (_read(row, projection) for row in projection.deleted().values() if row.kind == _CLAIM))
 
 
 def deleted_claim(projection: Projection, namespace: str, name: str) -> DeletedClaim | None:
-    """Returns that of one name, however old."""
+    """Returns the last deleted claim of one name, however old."""
     row = projection.deleted().get((_CLAIM, projection.names.id_of("PersistentVolumeClaim", namespace, name)))
     return _read(row, projection, name) if row is not None else None
 

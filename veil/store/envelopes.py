@@ -1,7 +1,7 @@
 """Decodes and checks the envelope of an object on the chain, before any part of the node uses it.
 
-The registry knows an object by a hash and takes any bytes as its envelope: whoever may write in one namespace could call an
-object of theirs by a name in another, by one that admission refuses, or write what nobody can read. None of these is an object.
+The registry knows an object by a hash and takes any bytes as its envelope: an account that may write in one namespace could give
+its object a name in another namespace, a name that admission refuses, or an unreadable envelope. The node ignores all of these.
 """
 
 import logging
@@ -18,7 +18,7 @@ log = logging.getLogger(__name__)
 
 
 def envelope_of(row: ObjectRow | DeletedRow) -> Envelope | None:
-    """What ``row`` says of its object; None when it cannot be read, or is of another object than the registry says."""
+    """Returns the envelope in ``row``; None if it is unreadable, or belongs to another object than the registry says."""
     return _checked(row.kind, row.object_id, row.envelope)
 
 
@@ -49,7 +49,7 @@ def _checked(kind: int, of: ObjectId, data: bytes) -> Envelope | None:
 
 
 def demand_in(row: ObjectRow | None) -> DemandEnvelope | None:
-    """Returns the envelope of a Demand; None without a row, and for bytes that are none: the registry takes any."""
+    """Returns the envelope of a Demand; None without a row, and for invalid bytes, which the registry accepts too."""
     return _demand(row.envelope) if row is not None else None
 
 

@@ -29,8 +29,11 @@ class NamespaceLife:
     """Holds one life of a namespace; the defaults are those of a life without a mark."""
 
     name: bytes = b""
-    """Every sealed key begins with it. The generation makes it unique, and the Namespace's uid unforeseeable: a former owner
-    cannot leave parts in the state channel that open in the next life."""
+    """Every sealed key begins with it.
+
+    The generation makes it unique, and the Namespace's uid unforeseeable: a former owner cannot leave parts in the state channel
+    that open in the next life.
+    """
     generation: int = 0
     """The Namespace's generation at its creation."""
     line: str = ""

@@ -1,9 +1,9 @@
 """Stores the objects that the API serves, of every kind, in Kubernetes' shape.
 
-Memory is the truth of a running node and ``store.db`` a copy of it for the next start: everything in it can be had again from
-the chain and from the next renewals. So a disk that takes no writes does not stop anybody; what could not be written is tried
-again with the next change. Watches read from a window of recent events by resourceVersion instead of having queues of their
-own: a slow reader costs nothing and learns that it fell behind.
+A running node works from memory, and ``store.db`` is a copy for the next start: the chain and the next renewals can supply all of
+it again. So a disk that cannot be written stops nothing, and the write is tried again with the next change. Watches have no
+queues of their own, and read a window of recent events by resourceVersion: a slow reader costs nothing, and learns that it fell
+behind.
 """
 
 import asyncio
@@ -43,7 +43,7 @@ logger = logging.getLogger(__name__)
 
 
 class Gone(Refused):
-    """A watch from a resourceVersion whose successors are not known any more, or that this store never gave out."""
+    """A watch starts from a resourceVersion whose later events have expired, or that this store never gave out."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,7 +52,7 @@ class WatchEvent:
     object: Obj
     rv: int
     before: Obj | None = None
-    """What it replaced."""
+    """The object as it was before the event."""
 
     @property
     def is_of_status(self) -> bool:
@@ -66,7 +66,7 @@ def _without_status(obj: Obj) -> Obj:
 
 
 class _Window:
-    """The newest events of one kind, and what wakes those who wait for the next one."""
+    """Holds the newest events of one kind, and wakes the watches that wait for the next one."""
 
     def __init__(self) -> None:
         self.events: deque[WatchEvent] = deque()
@@ -93,11 +93,11 @@ class _Window:
 
 
 class ObjectStore:
-    """All objects of one node. Used from one thread (the event loop's); no call blocks for long.
+    """Holds all objects of one node. Use it only from the event loop's thread; no call blocks for long.
 
-    ``reserve_rv(count)`` gives the first of ``count`` resourceVersions that nobody was or will be given (the journal's
+    ``reserve_rv(count)`` gives the first of ``count`` resourceVersions that are given out only this once (the journal's
     counter): versions rise over restarts and when ``store.db`` is lost. ``path`` None keeps everything in memory.
-    A file needs a ``key``, which seals each object: a Secret's value can stand in an object of any kind.
+    A file needs a ``key``, which seals each object: a Secret's value can appear in an object of any kind.
     """
 
     def __init__(
@@ -153,7 +153,7 @@ class ObjectStore:
 
     @property
     def resource_version(self) -> int:
-        """That of the newest change: what a list is current as of."""
+        """Returns the resourceVersion of the newest change, up to which a list is current."""
         return self._rv
 
     def _next_rv(self) -> int:
@@ -168,19 +168,19 @@ class ObjectStore:
     # reading
 
     def get(self, kind: str, namespace: str, name: str) -> Obj:
-        """Raises NotFound."""
-        found = self._objects.get(kind, {}).get((namespace, name))
-        if found is None:
+        """Returns the object. Raises NotFound."""
+        obj = self._objects.get(kind, {}).get((namespace, name))
+        if obj is None:
             where = f" in namespace {namespace}" if namespace else ""
             raise NotFound(f"there is no {kind} {name}{where}", hint=f"`veil get {kind.lower()}` lists what there is")
-        return found
+        return obj
 
     def find(self, kind: str, namespace: str, name: str) -> Obj | None:
-        """Like :meth:`get`, with None for nothing."""
+        """Returns the object, or None if there is none."""
         return self._objects.get(kind, {}).get((namespace, name))
 
     def list(self, kind: str, namespace: str | None = None) -> builtins.list[Obj]:
-        """By namespace and name; None lists all namespaces."""
+        """Returns the objects of ``kind``, sorted by namespace and name. With ``namespace`` None, those of all namespaces."""
         if namespace is not None:
             return self.grouped(kind, _namespace_of).of(namespace)
         objects = self._objects.get(kind, {})
@@ -193,18 +193,21 @@ class ObjectStore:
         return [str(namespace) for namespace, _ in self.grouped(kind, _namespace_of).samples()]
 
     def grouped(self, kind: str, group_of: GroupOf) -> Groups:
-        """Returns the objects of ``kind`` in groups. The store keeps them for good, so ``group_of`` is a module's function."""
+        """Returns the objects of ``kind`` in groups.
+
+        The store keeps them for good, so pass a module-level function as ``group_of``.
+        """
         groups = self._groups.setdefault(kind, {})
         if group_of not in groups:
             groups[group_of] = Groups(self._objects.setdefault(kind, {}), group_of)
         return groups[group_of]
 
     def count(self, kind: str) -> int:
-        """How many there are, in all namespaces."""
+        """Returns the number of objects of ``kind``, in all namespaces."""
         return len(self._objects.get(kind, ()))
 
     def watch(self, kind: str, since_rv: int, *also: str) -> AsyncIterator[WatchEvent]:
-        """Every change of ``kind``, and of the kinds ``also``, after ``since_rv``, in order, without end.
+        """Yields every change of ``kind``, and of the kinds ``also``, after ``since_rv``, in order, without end.
 
         Raises Gone, at once or (for a reader that falls behind by WATCH_WINDOW_EVENTS) later.
         """
@@ -218,7 +221,7 @@ class ObjectStore:
         return self._watch_several([window, *map(self._window, also)], since_rv) if also else self._watch(window, since_rv)
 
     def subscribe(self, kind: str, callback: Callable[[WatchEvent], None]) -> None:
-        """Has ``callback`` (quick, raises nothing, writes nothing) called with every change of ``kind``."""
+        """Calls ``callback`` with every change of ``kind`` from now on. It must be quick, and neither raise nor write."""
         self._subscribers.setdefault(kind, []).append(callback)
 
     async def _watch(self, window: _Window, rv: int) -> AsyncIterator[WatchEvent]:
@@ -243,7 +246,7 @@ class ObjectStore:
     # writing
 
     def put(self, obj: Obj) -> Obj:
-        """Insert or replace; gives back what is stored.
+        """Inserts or replaces an object, and returns it as it is stored.
 
         Sets metadata.resourceVersion, and uid and creationTimestamp when they are missing (a replacement keeps them).
         Nothing happens, and no watcher is told, when nothing but the resourceVersion differs.
@@ -252,10 +255,10 @@ class ObjectStore:
         metadata = metadata_of(new)
         key = (new["kind"], metadata.get("namespace", ""), metadata["name"])
         old = self._objects.get(key[0], {}).get(key[1:])
-        kept = old["metadata"] if old else {}
-        metadata["uid"] = metadata.get("uid") or kept.get("uid") or self._new_uid()
-        metadata["creationTimestamp"] = metadata.get("creationTimestamp") or kept.get("creationTimestamp") or self._now()
-        metadata["resourceVersion"] = kept.get("resourceVersion", "")
+        old_metadata = old["metadata"] if old else {}
+        metadata["uid"] = metadata.get("uid") or old_metadata.get("uid") or self._new_uid()
+        metadata["creationTimestamp"] = metadata.get("creationTimestamp") or old_metadata.get("creationTimestamp") or self._now()
+        metadata["resourceVersion"] = old_metadata.get("resourceVersion", "")
         if new == old:
             return old
         rv = self._next_rv()
@@ -265,7 +268,7 @@ class ObjectStore:
         return new
 
     def delete(self, kind: str, namespace: str, name: str) -> Obj | None:
-        """Gives back the object as it was, with the resourceVersion of its end; None when there is none."""
+        """Deletes an object, and returns it as it was, with the resourceVersion of its deletion; None if there is none."""
         old = self._objects.get(kind, {}).pop((namespace, name), None)
         if old is None:
             return None
@@ -276,9 +279,9 @@ class ObjectStore:
 
     @contextmanager
     def batch(self, *, hurried: bool = True) -> Iterator[None]:
-        """Writes inside go to disk together at the end. Readers and watchers see each of them at once.
+        """Sends the block's writes to disk together at its end. Readers and watchers see each of them at once.
 
-        Unless ``hurried`` they go with the next write that is, or after UNHURRIED_S. That is for what the node makes again after
+        Unless ``hurried``, they go with the next hurried write, or after UNHURRIED_S. That is for what the node makes again after
         a crash, such as statuses, and never for what a client is told was written.
         """
         began_rv = self._rv
@@ -319,14 +322,14 @@ class ObjectStore:
         if self._batches or not self._dirty or self._key is None:
             return
         gone = [key for key in self._dirty if key[1:] not in self._objects[key[0]]]
-        kept = [
+        rows = [
             (*key, self._key.seal(msgspec.json.encode(self._objects[key[0]][key[1:]]))) for key in self._dirty.difference(gone)
         ]
         database = self._database
         try:
             database.execute("BEGIN IMMEDIATE")
             database.executemany("DELETE FROM api_objects WHERE kind=? AND namespace=? AND name=?", gone)
-            database.executemany("INSERT OR REPLACE INTO api_objects VALUES (?, ?, ?, ?)", kept)
+            database.executemany("INSERT OR REPLACE INTO api_objects VALUES (?, ?, ?, ?)", rows)
             database.execute("COMMIT")
         except sqlite3.OperationalError as error:
             if database.in_transaction:

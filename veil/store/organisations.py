@@ -34,4 +34,4 @@ def is_among(node: NodeRow | None, organisations: Collection[bytes]) -> bool:
         return True
     if node is None or node.confirmed_operator is None:
         return False
-    return any(f"0x{one.hex()}" in (node.operator.lower(), node.organisation.lower()) for one in organisations)
+    return any(f"0x{account.hex()}" in (node.operator.lower(), node.organisation.lower()) for account in organisations)

@@ -1,7 +1,7 @@
 """Keeps the pads that this committee member has checked in files, so that a restart costs no second check.
 
-A batch's file has the size of a pad, and for each pad its digest and itself. A damaged one is none, and the batch is fetched
-again. Losing a file costs that, nothing else, so nothing is synced.
+A batch's file begins with the size of one pad, followed by each pad's digest and the pad. A damaged file counts as missing, and
+the batch is fetched again. Losing a file costs no more than that, so nothing is synced.
 """
 
 import os
@@ -15,7 +15,7 @@ from veil.types import DIGEST_BYTES, Digest, PeerId
 from veil.wire.codec import sha256
 
 KEPT_PER_NODE = 2
-"""In one epoch: the batch that a node uses, and the one before or after it."""
+"""How many batches of one node are kept in one epoch: the batch that a node uses, and the one before or after it."""
 
 _SUFFIX = ".pads"
 _SIZE_BYTES = 4
@@ -32,13 +32,13 @@ class _File(NamedTuple):
 
 
 class PadFiles:
-    """Used from one thread. 4.2 MB a batch of 256."""
+    """Keeps one file for each batch of pads; a batch of 256 takes 4.2 MB. Use it from one thread only."""
 
     def __init__(self, directory: Path) -> None:
         """Raises StorageUnavailable when ``directory`` cannot be made or read."""
         self._directory = directory
         self._files: dict[tuple[PeerId, Digest], _File] = {}
-        """Oldest first."""
+        """The files by maker and batch, oldest first."""
         try:
             directory.mkdir(parents=True, exist_ok=True, mode=0o700)
             for path in sorted(directory.iterdir(), key=lambda path: path.stat().st_mtime):
@@ -54,26 +54,26 @@ class PadFiles:
         return (maker, batch) in self._files
 
     def put(self, epoch: int, maker: PeerId, batch: Digest, pads: Sequence[bytes]) -> list[Digest]:
-        """Keep a batch of pads of one size. Gives back those that are not kept any more. Raises StorageUnavailable."""
+        """Stores a batch of pads of one size. Returns the batches that it has removed in turn. Raises StorageUnavailable."""
         file = _File(epoch, maker, batch)
         path = self._directory / file.name
         draft = path.with_suffix(".new")
         try:
-            with replacing(path, draft=draft) as written:
-                written.write(len(pads[0]).to_bytes(_SIZE_BYTES, "big"))
-                written.writelines(sha256(pad) + pad for pad in pads)
+            with replacing(path, draft=draft) as content:
+                content.write(len(pads[0]).to_bytes(_SIZE_BYTES, "big"))
+                content.writelines(sha256(pad) + pad for pad in pads)
         except OSError as error:
             draft.unlink(missing_ok=True)
             raise _unavailable(path, error) from error
         self._add(file)
-        own = [one for one in self._files.values() if (one.maker, one.epoch) == (maker, epoch)]
-        over = own[:-KEPT_PER_NODE] + [one for one in self._files.values() if one.epoch < epoch - 1]
-        for one in over:
-            self._remove(one)
-        return [one.batch for one in over]
+        own = [other for other in self._files.values() if (other.maker, other.epoch) == (maker, epoch)]
+        surplus = own[:-KEPT_PER_NODE] + [outdated for outdated in self._files.values() if outdated.epoch < epoch - 1]
+        for other in surplus:
+            self._remove(other)
+        return [outdated.batch for outdated in surplus]
 
     def get(self, maker: PeerId, batch: Digest, place: int) -> bytes | None:
-        """One pad; None when the batch is not here, has fewer, or is damaged: then it is not here any more."""
+        """Returns one pad; None if the batch is not here, is too short, or is damaged. A damaged batch is removed."""
         file = self._files.get((maker, batch))
         if file is None:
             return None
@@ -91,19 +91,19 @@ class PadFiles:
         return None
 
     def digests(self, maker: PeerId, batch: Digest) -> list[Digest]:
-        """Of its pads, in their order; none when the batch is not here, or damaged."""
-        file, found = self._files.get((maker, batch)), list[Digest]()
+        """Returns the digests of a batch's pads, in their order; none when the batch is not here, or damaged."""
+        file, pad_digests = self._files.get((maker, batch)), list[Digest]()
         if file is None:
             return []
         try:
             with (self._directory / file.name).open("rb") as content:
                 size = int.from_bytes(content.read(_SIZE_BYTES), "big")
                 while len(digest := content.read(DIGEST_BYTES)) == DIGEST_BYTES:
-                    found.append(Digest(digest))
+                    pad_digests.append(Digest(digest))
                     content.seek(size, os.SEEK_CUR)
         except OSError:
             return []
-        return found
+        return pad_digests
 
     def _add(self, file: _File) -> None:
         self._files[file.maker, file.batch] = file

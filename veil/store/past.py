@@ -10,25 +10,28 @@ from veil.types import Address
 
 
 class Past:
-    """``block``: how far back; what is older than ``floor`` cannot be told any more, and counts as the same."""
+    """Reads the tables as they were after ``block``.
+
+    Undo records reach back only to ``floor``. Any older block shows the same state as that one.
+    """
 
     def __init__(self, database: sqlite3.Connection, block: int) -> None:
         self._database = database
         self._tables = Tables(database)
         floor = database.execute("SELECT value FROM meta WHERE name='floor'").fetchone()
         self.is_exact = floor is None or block >= floor[0]
-        """Whether everything is as it was then, and not as some time later."""
+        """True if the undo records reach back to ``block``. Otherwise reads show a later state."""
         self._block = block
 
     def read(self, table: Table, *key: Any) -> Row | None:
-        """The row with that primary key; None for none."""
-        found = self._database.execute(
+        """Returns the row that had this primary key, or None."""
+        undo_row = self._database.execute(
             "SELECT before FROM undo WHERE block > ? AND tab = ? AND key = ? ORDER BY n LIMIT 1",
             (self._block, table.name, msgspec.msgpack.encode(key)),
         ).fetchone()
-        if found is None:
+        if undo_row is None:
             return self._tables.read(table, *key)
-        before: Row | None = None if found[0] is None else msgspec.msgpack.decode(found[0], type=tuple[Any, ...])
+        before: Row | None = None if undo_row[0] is None else msgspec.msgpack.decode(undo_row[0], type=tuple[Any, ...])
         return before
 
     def organisation_of(self, account: Address) -> Address:
@@ -36,6 +39,6 @@ class Past:
         return Address(row[1]) if row else account
 
     def owner_role(self, owner: Address) -> bytes:
-        """The role that the address ``owner`` stood for; empty for none."""
+        """Returns the role that the address ``owner`` stood for; empty for none."""
         row = self.read(OWNER_ROLES, owner)
         return bytes(row[1]) if row else b""

@@ -1,8 +1,8 @@
 """Holds the projection: the registry's state as of the last block that this node has read. It has one writer.
 
-The truth is the registry; this is a copy that is deleted and rebuilt at will. It is written block by block and can take back
-the last hour. Readers see whole batches only: subscribers are called after the commit. Objects are kept in memory
-besides, and so is what was read of another table until that changes: everything is read far more often than it changes.
+The truth is the registry; this is a copy that is deleted and rebuilt at will. It is written block by block and can undo the last
+hour. Readers see whole batches only: subscribers are called after the commit. Objects are also kept in memory, and so is what was
+read of another table until that changes: everything is read far more often than it changes.
 """
 
 import asyncio
@@ -84,7 +84,7 @@ EMPTY_ACCUMULATOR = bytes(24)
 EVERY_NAMESPACE = NamespaceId(bytes(16))
 """The key of the default decision limit, for namespaces that have none of their own."""
 
-_PASSING = {BLOCKS.name, TERMS.name, "finality"}
+_TABLES_OF_TIME = {BLOCKS.name, TERMS.name, "finality"}
 """These tables change as time passes, without an event."""
 
 logger = logging.getLogger(__name__)
@@ -93,10 +93,10 @@ T = TypeVar("T")
 
 
 class Projection:
-    """The registry's state in ``store.db`` (``path`` None: in memory).
+    """Holds the registry's state in ``store.db``, or in memory if ``path`` is None.
 
     A file of another ``cluster`` is emptied: open the projection before the object store that shares its file.
-    Used from one thread.
+    Use it from one thread only.
     """
 
     def __init__(self, path: Path | None, cluster: ClusterId) -> None:
@@ -107,7 +107,7 @@ class Projection:
         self._objects: dict[Key, ObjectRow] = {}
         self._ahead = Ahead()
         self._by_kind: defaultdict[int, dict[ObjectId, ObjectRow]] = defaultdict(dict)
-        """The objects as they count now."""
+        """The objects that are in effect: the chain's, overridden by those that are ahead of it."""
         self._object_subscribers: list[Callable[[Key], None]] = []
         self._revisions = Counter[str]()
         self.annexes: dict[bytes, Annex] = {}
@@ -128,8 +128,8 @@ class Projection:
         if meta == {"cluster": self.cluster, "version": __version__}:
             return
         with transaction(self._database) as database:
-            if meta and (why := self._why_unusable(meta["cluster"], meta.get("version", ""))):
-                logger.warning("store.db %s: emptied", why)
+            if meta and (reason := self._why_unusable(meta["cluster"], meta.get("version", ""))):
+                logger.warning("store.db %s: emptied", reason)
                 for name in ("meta", "finality", "undo", "api_objects", *TABLES):
                     database.execute(f"DELETE FROM {name}")  # noqa: S608
             database.executemany(
@@ -137,7 +137,9 @@ class Projection:
             )
 
     def _why_unusable(self, cluster: bytes, version: str) -> str:
-        """Returns why the rows that ``version`` wrote cannot be used; empty if they can. Versions up to 0.3.0 left no name.
+        """Returns why the rows that ``version`` wrote cannot be used; empty if they can.
+
+        Versions up to 0.3.0 did not record theirs.
 
         A program that was too old for its cluster dropped node infos, and counted envelopes as templates that were none.
         """
@@ -157,15 +159,17 @@ class Projection:
         self.revision += 1
         self.log_revision += 1
         self._revisions.update(iter(TABLES))
-        self._look_ahead([*((kind, of) for kind, rows in self._by_kind.items() for of in rows), *self._objects], everything=True)
+        self._look_ahead(
+            [*((kind, object_id) for kind, rows in self._by_kind.items() for object_id in rows), *self._objects], everything=True
+        )
 
-    def _once(self, table: str, what: Any, read: Callable[[], T]) -> T:
-        """What ``read`` gives, read again only after ``table`` has changed. ``what`` names it among all that is read there."""
+    def _once(self, table: str, cache_key: Any, read: Callable[[], T]) -> T:
+        """Returns the result of ``read``, which is cached under ``cache_key`` until ``table`` changes."""
         known = self._known[table]
-        if what not in known:
-            known[what] = read()
-        found: T = known[what]
-        return found
+        if cache_key not in known:
+            known[cache_key] = read()
+        value: T = known[cache_key]
+        return value
 
     def close(self) -> None:
         self._database.close()
@@ -174,9 +178,9 @@ class Projection:
 
     @contextmanager
     def batch(self) -> Iterator[Writer]:
-        """One transaction of any number of blocks. Subscribers are called after it. Nothing of it stays when it fails.
+        """Writes any number of blocks in one transaction, and then calls the subscribers. If it fails, nothing of it stays.
 
-        Raises StorageUnavailable when the disk does not take it.
+        Raises StorageUnavailable when the disk cannot be written.
         """
         try:
             with collector_paused(), transaction(self._database):
@@ -187,7 +191,7 @@ class Projection:
             self._load()
             raise
         self._tip = writer.tip
-        self.revision += bool(writer.changed - _PASSING - {LOG.name})
+        self.revision += bool(writer.changed - _TABLES_OF_TIME - {LOG.name})
         self.log_revision += LOG.name in writer.changed
         self._revisions.update(writer.changed)
         for name in writer.changed:
@@ -195,13 +199,13 @@ class Projection:
         if {ORGANISATIONS.name, ORGANISATION_RECORDS.name, POLICY.name} & writer.changed:
             self._known.pop(NODES.name, None)
         if writer.touched or NAMESPACES.name in writer.changed:
-            of_namespaces = NAMESPACES.name in writer.changed or any(kind == NAMESPACE for kind, _ in writer.touched)
-            self._look_ahead(writer.touched, everything=of_namespaces)
+            namespaces_changed = NAMESPACES.name in writer.changed or any(kind == NAMESPACE for kind, _ in writer.touched)
+            self._look_ahead(writer.touched, everything=namespaces_changed)
         for callback in tuple(self._subscribers):
             callback()
 
     def become(self, other: "Projection") -> None:
-        """Take over all that ``other`` has of the chain, at once: nobody sees a moment in between."""
+        """Replaces the chain's state with that of ``other``, in one step: no reader sees a state in between."""
         with collector_paused(), transaction(self._database) as database:
             for name in ("finality", "undo", *TABLES):
                 database.execute(f"DELETE FROM {name}")  # noqa: S608
@@ -214,19 +218,21 @@ class Projection:
         for callback in tuple(self._subscribers):
             callback()
 
-    # being told
+    # subscriptions
 
     def subscribe(self, callback: Callable[[], None]) -> Callable[[], None]:
-        """Call ``callback`` (quick, raises nothing) after every batch of blocks, rollbacks and finality changes.
+        """Calls ``callback`` after every batch of blocks, rollbacks and finality changes. It must be quick, and not raise.
 
-        Gives back how to end it.
+        Returns a function that ends the subscription.
         """
         self._subscribers.append(callback)
         return lambda: self._subscribers.remove(callback)
 
     def subscribe_objects(self, callback: Callable[[Key], None]) -> None:
-        """Has ``callback`` (quick, raises nothing, reads nothing) called with each object that is there, and from now on with
-        each that comes, changes or goes. That is before the subscribers of :meth:`subscribe` are called."""
+        """Calls ``callback`` with each existing object, and from now on with each that is created, changed or deleted.
+
+        It must be quick, and neither raise nor read. It is called before the subscribers of :meth:`subscribe`.
+        """
         self._object_subscribers.append(callback)
         for row in self.objects():
             callback((row.kind, row.object_id))
@@ -236,11 +242,11 @@ class Projection:
         return sum(self._revisions[table.name] for table in tables)
 
     async def wait_until(self, predicate: Callable[[], bool], timeout_s: float) -> None:
-        """Return once ``predicate`` holds; it is asked now and after every batch. Raises DeadlineExceeded."""
+        """Returns once ``predicate`` holds. It is checked now and after every batch. Raises DeadlineExceeded."""
         if predicate():
             return
         done = asyncio.Event()
-        end = self.subscribe(lambda: done.set() if predicate() else None)
+        unsubscribe = self.subscribe(lambda: done.set() if predicate() else None)
         try:
             async with asyncio.timeout(timeout_s):
                 await done.wait()
@@ -250,7 +256,7 @@ class Projection:
                 hint="check that the RPC endpoint answers and its blocks advance (`veil doctor`)",
             ) from error
         finally:
-            end()
+            unsubscribe()
 
     # objects
 
@@ -260,12 +266,12 @@ class Projection:
         return envelope if annex is None or annex.object_id != envelope.object_id else envelope.with_annex(annex)
 
     def object(self, kind: int, object_id: ObjectId) -> ObjectRow | None:
-        """As it counts now: as the chain has it, or ahead of that."""
+        """Returns the object that is in effect: the chain's, or one that is ahead of it (:mod:`veil.store.ahead`)."""
         key, ahead = (kind, object_id), self._ahead.shown
         return ahead[key] if key in ahead else self._objects.get(key)
 
     def begun_s(self, kind: int, id: bytes) -> int:
-        """When an object, or a node (NODE and its peer), came to the registry (Unix time); 0 where that is not known."""
+        """Returns when an object, or a node (NODE and its peer), came to the registry (Unix time); 0 where that is not known."""
         row = self._tables.read(BEGUN, kind, id)
         return row[2] if row else 0
 
@@ -286,7 +292,7 @@ class Projection:
     # what is ahead of the chain
 
     def put_ahead(self, rows: Iterable[ObjectRow], gone: Iterable[Key] = ()) -> None:
-        """Objects that count though the chain has older ones, or none (:mod:`veil.store.ahead`). Subscribers are called."""
+        """Adds objects of which the chain has older generations or none (:mod:`veil.store.ahead`), and calls the subscribers."""
         rows, gone = list(rows), list(gone)
         self._ahead.put(rows, gone)
         self.revision += 1
@@ -295,7 +301,10 @@ class Projection:
             callback()
 
     def _look_ahead(self, touched: list[Key], *, everything: bool = False) -> None:
-        """Finds out what counts now of the objects ``touched``, or also of all that are ahead, and reports the changed ones."""
+        """Updates which row is in effect for the objects ``touched``, and reports those that have changed.
+
+        With ``everything`` it also does so for all objects that are ahead of the chain.
+        """
         ahead: Iterable[Key] = ()
         if self._ahead:
             ahead = self._ahead.look(
@@ -305,18 +314,18 @@ class Projection:
                 self._owner_in,
                 self.life_block,
             )
-        for kind, of in (*touched, *ahead):
-            if (row := self.object(kind, of)) == self._by_kind[kind].get(of):
+        for kind, object_id in (*touched, *ahead):
+            if (row := self.object(kind, object_id)) == self._by_kind[kind].get(object_id):
                 continue
             if row is None:
-                del self._by_kind[kind][of]
+                del self._by_kind[kind][object_id]
             else:
-                self._by_kind[kind][of] = row
+                self._by_kind[kind][object_id] = row
             for callback in self._object_subscribers:
-                callback((kind, of))
+                callback((kind, object_id))
 
     def _owner_in(self, namespace: ObjectRow) -> Address:
-        """Returns whose an object is that the chain lacks: the namespace's owner's, once that has agreed.
+        """Returns the owner of an object that the chain lacks: the namespace's owner, once that account has agreed.
 
         On standby a role's oldest member stands for it, because the settings of nodes name accounts.
         """
@@ -331,34 +340,37 @@ class Projection:
         return row[2] if row else 0
 
     def objects_ahead(self) -> list[ObjectRow]:
-        """Those that the chain has in an older generation, or not at all."""
+        """Returns the objects that the chain has in an older generation, or not at all."""
         return [row for row in self._ahead.shown.values() if row is not None]
 
     def objects_behind(self) -> list[ObjectRow]:
-        """Those that the chain still has, and that are deleted."""
+        """Returns the objects that are deleted in the state channel, and that the chain still has."""
         return [self._objects[key] for key, row in self._ahead.shown.items() if row is None and key in self._objects]
 
     def anchored_object(self, kind: int, object_id: ObjectId) -> ObjectRow | None:
-        """As the chain alone has it."""
+        """Returns the object as the chain has it, without what is ahead of that."""
         return self._objects.get((kind, object_id))
 
     def anchored_generation(self, kind: int, object_id: ObjectId) -> int:
-        """The last that the chain gave it, be it deleted since the cluster has a channel; 0 for none that is known."""
+        """Returns the object's last generation on the chain; 0 if none is known.
+
+        That includes an object that was deleted since the cluster has had a state channel.
+        """
         row = self._objects.get((kind, object_id))
         return row.generation if row else self._ended((kind, object_id))
 
     def last_generation(self, kind: int, object_id: ObjectId) -> int:
-        """The highest that is known here of an object of that id, be it deleted."""
+        """Returns the highest generation that this node knows of an object with that id, even of a deleted one."""
         return max(self.anchored_generation(kind, object_id), self._ahead.generation((kind, object_id)))
 
     def past(self, block: int) -> Past:
-        """What the chain said after an earlier block."""
+        """Returns the chain's state after an earlier block."""
         return Past(self._database, block)
 
     # namespaces
 
     def namespace(self, namespace: NamespaceId) -> NamespaceRow:
-        """What the registry says of ``namespace`` (16 bytes) beside its object, whether that is there or not."""
+        """Returns what the registry says of ``namespace`` (16 bytes) besides its object, whether or not that exists."""
 
         def read() -> NamespaceRow:
             row = self._tables.read(NAMESPACES, namespace)
@@ -376,25 +388,25 @@ class Projection:
         return row[1] if row else 0
 
     def decision_limit(self, namespace: NamespaceId) -> int:
-        """Decisions of one key epoch that ``namespace`` may use: its own limit, else everybody's; 0 for none."""
+        """Returns how many decisions ``namespace`` may use in one key epoch: its own limit, else the default; 0 for no limit."""
         return self.namespace(namespace).decision_limit or self.namespace(EVERY_NAMESPACE).decision_limit
 
     def rights(self, namespace: NamespaceId, owner: Address, account: Address) -> int:
-        """What ``owner`` lets ``account`` do, a :class:`veil.chain.records.Right`."""
+        """Returns what ``owner`` lets ``account`` do, as a :class:`veil.chain.records.Right`."""
         row = self._tables.read(RIGHTS, namespace, owner, account)
         return row[3] if row else 0
 
     def rights_given(self, namespace: NamespaceId, owner: Address) -> dict[Address, int]:
-        """What ``owner`` lets whom do, those without any left out."""
+        """Returns the rights that ``owner`` has given, by account. Accounts without any are left out."""
         rows = self._tables.scan(RIGHTS, "namespace = ? AND owner = ? AND rights != 0", namespace, owner)
         return {row[2]: row[3] for row in rows}
 
     def roles(self) -> dict[bytes, list[Address]]:
-        """Who holds each role (32 bytes) of the registry that anybody holds."""
-        found: dict[bytes, list[Address]] = {}
+        """Returns the holders of each registry role (32 bytes) that has any."""
+        holders: dict[bytes, list[Address]] = {}
         for role, account, _ in self._tables.scan(ROLES, "held"):
-            found.setdefault(role, []).append(account)
-        return found
+            holders.setdefault(role, []).append(account)
+        return holders
 
     def vacant_roles(self) -> Mapping[bytes, list[Address]]:
         """Returns the former holders of each role that has lost all of them."""
@@ -409,24 +421,24 @@ class Projection:
         return self._once(ROLES.name, "vacant", read)
 
     def owner_role(self, owner: Address) -> bytes:
-        """The role that the address ``owner`` stands for; empty for an account, and while the registry does not know the role."""
+        """Returns the role that the address ``owner`` stands for; empty for an account, or if the registry lacks the role."""
         row = self._once(OWNER_ROLES.name, owner, lambda: self._tables.read(OWNER_ROLES, owner))
         return row[1] if row else b""
 
     # images
 
     def images(self) -> ImagesRow | None:
-        """None when every image is allowed."""
+        """Returns the list of allowed images; None if every image is allowed."""
         row = self._once(IMAGES.name, "", lambda: self._tables.read(IMAGES, 1))
         return ImagesRow(root=row[1], images=row[2]) if row and any(row[1]) else None
 
     def manifest(self, name: Digest) -> Digest | None:
-        """The manifest that was committed to for an image's name (Keccak-256 of the reference without a digest)."""
+        """Returns the manifest that was committed to for an image's name (Keccak-256 of the reference without a digest)."""
         row = self._tables.read(MANIFESTS, name)
         return row[1] if row and any(row[1]) else None
 
     def commits_images(self) -> bool:
-        """Whether there is any commitment to a manifest."""
+        """True if there is any commitment to a manifest."""
         return self._once(MANIFESTS.name, "any", lambda: bool(self._tables.scan(MANIFESTS, "manifest != zeroblob(32)")))
 
     # nodes, epochs, policy
@@ -436,7 +448,7 @@ class Projection:
         return self.nodes().members
 
     def nodes(self) -> NodeRows:
-        """Every peer ever registered, in the order of registration. Only proven ones are eligible for anything."""
+        """Returns every peer ever registered, in the order of registration. Only proven ones are eligible for anything."""
 
         def read() -> NodeRows:
             origins = {row[0]: row[1] for row in self._tables.scan(ORGANISATIONS)}
@@ -461,7 +473,7 @@ class Projection:
         return self._once(ADDRESS_BLOCKS.name, "all", lambda: {row[1]: row[0] for row in self._tables.scan(ADDRESS_BLOCKS)})
 
     def organisation_of(self, account: Address) -> Address:
-        """The account that stands for ``account`` wherever operators are counted."""
+        """Returns the account that stands for ``account`` wherever operators are counted."""
         row = self._once(ORGANISATIONS.name, account, lambda: self._tables.read(ORGANISATIONS, account))
         return Address(row[1]) if row else account
 
@@ -472,11 +484,11 @@ class Projection:
         """
 
         def read() -> tuple[OrganisationRow, ...]:
-            found: dict[Address, OrganisationRow] = {}
+            implied: dict[Address, OrganisationRow] = {}
             for node in self.members().values() if self.council() is None else ():
-                found.setdefault(node.organisation, OrganisationRow(id=node.organisation, key=node.operator, seat=node.peer))
+                implied.setdefault(node.organisation, OrganisationRow(id=node.organisation, key=node.operator, seat=node.peer))
             stored = sorted(map(organisation_from, self._tables.scan(ORGANISATION_RECORDS)), key=lambda row: row.joined)
-            return tuple((found | {row.id: row for row in stored}).values())
+            return tuple((implied | {row.id: row for row in stored}).values())
 
         return self._once(NODES.name, "organisations", read)
 
@@ -493,45 +505,50 @@ class Projection:
         return list(self._once(EPOCHS.name, "all", read))
 
     def active_epoch(self) -> EpochRow | None:
-        """The one that rounds use: the oldest that is not retired."""
+        """Returns the epoch that rounds use: the oldest that is not retired."""
         return next((row for row in self.epochs() if row.active), None)
 
     def next_epoch(self) -> EpochRow | None:
-        """The one that takes its place when it is retired, and is prepared until then."""
+        """Returns the epoch that replaces the active one when that is retired. It is prepared until then."""
         return next((row for row in self.epochs()[1:] if row.active and row != self.active_epoch()), None)
 
     def notices(self) -> tuple[NoticeRow, ...]:
-        """The weaker limits that the registry has, and that are not in force yet."""
+        """Returns the weaker limits that the registry has, and that are not in force yet."""
         return self._once(NOTICES.name, "all", lambda: tuple(map(notice_from, self._tables.scan(NOTICES))))
 
     def announced_policy(self) -> bytes:
-        """The registry's own bytes, from which a change of the policy starts."""
+        """Returns the policy as the registry stores it, even if it is not in force yet. A change of the policy starts from it."""
         return next((row.value for row in self.notices() if row.what is Announced.POLICY), self.policy())
 
     def policy(self) -> bytes:
-        """The one in force."""
+        """Returns the policy that is in force."""
         row = self._once(POLICY.name, "", lambda: self._tables.read(POLICY, 1))
         return row[1] if row else b""
 
     def term(self) -> Term:
-        """That of the newest block here; 0 before the first."""
+        """Returns the term of the newest block here; 0 before the first."""
         row = self.tip()
         return row.term if row else Term(0)
 
     def term_members(self, term: int) -> tuple[PeerId, ...]:
-        """The peers, sorted, that were Active, proven and not small when the last block before ``term`` was applied.
+        """Returns the peers, sorted, that were Active, proven and not small when the last block before ``term`` was applied.
 
         Empty when that block is not reached yet, or was before the first event.
         """
         return self._term(term)[1]
 
     def terms_since(self, term: Term) -> int:
-        """How many have begun after ``term``, however they are counted and however long the chain stood still; fewer where this
-        node has not seen the blocks of a term."""
+        """Returns how many terms have begun after ``term``, however they are numbered and however long the chain stood still.
+
+        The result is lower if this node has not seen the blocks of a term.
+        """
         return self._once(TERMS.name, ("since", term), lambda: len(self._tables.scan(TERMS, "term > ?", term)))
 
     def term_seed(self, term: int) -> bytes:
-        """The registry's hash chain at the last block before ``term``: the same for every reader. Empty as for members."""
+        """Returns the registry's hash chain at the last block before ``term``, which is the same for every reader.
+
+        It is empty in the same cases as :meth:`term_members`.
+        """
         return self._term(term)[0]
 
     def _term(self, term: int) -> tuple[bytes, tuple[PeerId, ...]]:
@@ -546,7 +563,7 @@ class Projection:
     # the placement log
 
     def log(self, shard: int) -> list[LogRow]:
-        """Every append of ``shard``, by sequence."""
+        """Returns every append of ``shard``, by sequence."""
         return [_log_from(row) for row in self._tables.scan(LOG, "shard = ?", shard)]
 
     def log_at(self, shard: int, sequence: int) -> LogRow | None:
@@ -557,7 +574,7 @@ class Projection:
         return _log_from(row) if row else None
 
     def newest_appends(self, shard: int, count: int) -> list[LogRow]:
-        """The last ``count`` of :meth:`log`."""
+        """Returns the last ``count`` appends of :meth:`log`."""
         newest = "shard = ? AND sequence > (SELECT max(sequence) FROM log WHERE shard = ?) - ?"
 
         def read() -> list[LogRow]:
@@ -568,28 +585,28 @@ class Projection:
     # where it stands
 
     def head(self) -> tuple[int, bytes]:
-        """The registry's head as of the last block: how many events there were, and the hash chain over them."""
+        """Returns the registry's head as of the last block: how many events there were, and the hash chain over them."""
         row = self.tip()
         return (row.rv, row.accumulator) if row else (0, EMPTY_ACCUMULATOR)
 
     def cursor(self) -> ProjectionCursor:
-        """Where to go on from. An empty projection starts after block 0."""
+        """Returns where to continue reading the chain. An empty projection starts after block 0."""
         known = tuple(block_from(row) for row in self._tables.scan(BLOCKS))
         if not known:
             return ProjectionCursor(block=0, rv=0, accumulator=EMPTY_ACCUMULATOR)
         return ProjectionCursor(block=known[-1].number, rv=known[-1].rv, accumulator=known[-1].accumulator, known=known)
 
     def finality(self, level: str) -> int:
-        """The newest block that has reached ``level`` ("latest", "safe", "finalized"); 0 when none has."""
+        """Returns the newest block that has reached ``level`` ("latest", "safe", "finalized"); 0 when none has."""
         if level == LATEST:
             row = self.tip()
             return row.number if row else 0
-        read = "SELECT block FROM finality WHERE level=?"
-        found = self._once("finality", level, lambda: self._database.execute(read, (level,)).fetchone())
-        return found[0] if found else 0
+        query = "SELECT block FROM finality WHERE level=?"
+        level_row = self._once("finality", level, lambda: self._database.execute(query, (level,)).fetchone())
+        return level_row[0] if level_row else 0
 
     def tip(self) -> BlockRow | None:
-        """The newest block here; None before the first."""
+        """Returns the newest block here; None before the first."""
         return self._tip
 
 
@@ -601,12 +618,12 @@ def _with_organisation(row: NodeRow) -> dict[str, str]:
 
 def _with_unique_names(rows: list[NodeRow]) -> list[NodeRow]:
     taken: set[str] = set()
-    named: list[NodeRow] = []
+    unique_rows: list[NodeRow] = []
     for row in rows:
         name = row.name if row.name not in taken else f"{row.name[:54]}-{row.peer.hex()[:8]}"
         taken.add(name)
-        named.append(row if name == row.name else replace(row, name=name))
-    return named
+        unique_rows.append(row if name == row.name else replace(row, name=name))
+    return unique_rows
 
 
 def _log_from(row: Row) -> LogRow:

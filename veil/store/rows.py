@@ -13,12 +13,12 @@ from veil.wire.nodes import NodeInfo
 T = TypeVar("T")
 
 DERIVED_MAX = 256
-"""How many results a :class:`NodeRows` remembers; the oldest is forgotten. Workloads choose what is asked."""
+"""How many results a :class:`NodeRows` remembers; the oldest is forgotten. There is a limit because workloads choose the keys."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ObjectRow:
-    """One chain-held object. ``block`` and ``block_hash`` are those of the block that created ``generation``.
+    """Holds one chain-held object. ``block`` and ``block_hash`` are those of the block that created ``generation``.
 
     ``template_generation`` is the generation in which anything but replicas and labels last changed, with its block and that
     block's hash. A deleted object that is created again begins with a new one.
@@ -39,9 +39,9 @@ class ObjectRow:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DeletedRow:
-    """A deleted object that left data behind, with its last envelope and the time of the block that deleted it.
+    """Holds a deleted object that left data behind, with its last envelope and the time of the block that deleted it.
 
-    ``namespace_owner``: who owned its namespace when that was deleted too; empty while it was not.
+    ``namespace_owner`` is the account that owned its namespace when that was deleted too; empty until then.
     """
 
     kind: int
@@ -52,16 +52,16 @@ class DeletedRow:
 
 
 MEMBER_STATUSES = ("Active", "Cordoned")
-"""What a :class:`NodeRow` says of a node that may be in the mesh."""
+"""The statuses of a :class:`NodeRow` whose node may be in the mesh."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeRow:
-    """One registered peer.
+    """Holds one registered peer.
 
     ``proven``: the peer's key has signed for ``operator``. ``name``, ``labels`` and ``taints`` come from ``info``; a name that an
-    earlier registration has already gets a suffix, so that names are unique, and one that no node can have counts as none.
-    ``down_incarnation``: the incarnation that was marked down, None when no mark stands. ``registered_rv`` orders registrations.
+    earlier registration has already gets a suffix, so that names are unique, and an invalid name is ignored.
+    ``down_incarnation``: the incarnation that was marked down, None without a down mark. ``registered_rv`` orders registrations.
     ``vouched`` is the digest of labels that ``vouched_by`` vouched for on the chain, empty for none: while the node says that it
     has others, none of them count.
     ``former``: operators that it had as a member before, each with its last block.
@@ -88,17 +88,17 @@ class NodeRow:
 
     @property
     def organisation(self) -> Address:
-        """The account that stands for its operator wherever operators are counted. It gives no rights."""
+        """Returns the account that stands for its operator wherever operators are counted. It gives no rights."""
         return self.origin or self.operator
 
     @property
     def is_member(self) -> bool:
-        """Whether it may be in the mesh."""
+        """True if the node may be in the mesh."""
         return self.proven and self.status in MEMBER_STATUSES
 
     @property
     def confirmed_operator(self) -> Address | None:
-        """The account whose rights the node has; None while there is none.
+        """Returns the account whose rights the node has; None while there is none.
 
         Registries up to 0.3.0 let a node's operator name any account as the next one, and an administrator register a node for
         any account, without asking it. But they take a node's info from its operator's own account alone, and the projector
@@ -110,7 +110,7 @@ class NodeRow:
         return self.operator if has_consent else None
 
     def is_of(self, operator: Address, block: int) -> bool:
-        """Whether ``operator`` spoke for the node in ``block``, if that was a member then."""
+        """True if ``operator`` was the node's operator in ``block``. The answer holds only if the node was a member then."""
         return operator == next((former for former, last in self.former if block <= last), self.operator)
 
 
@@ -134,8 +134,8 @@ class NodeRows(tuple[NodeRow, ...]):
         """Returns what ``make`` returns, and remembers it. ``key`` has all that it depends on besides these rows."""
         if key not in self._derived:
             self._derived[key] = make()
-        found: T = self._derived[key]
-        return found
+        result: T = self._derived[key]
+        return result
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -146,7 +146,7 @@ class OrganisationRow:
     name: str = ""
     key: Address
     seat: PeerId
-    """The node that may hold its key share and its validator. Of a witness it is the peer, which is no node.
+    """The node that may hold its key share and its validator. For a witness it is a peer that is not a node.
 
     A small organisation has zeros.
     """
@@ -172,8 +172,9 @@ class OrganisationRow:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NamespaceRow:
-    """What the registry says of a namespace beside its object: its home nodes, and the decisions of one key epoch that it may
-    use (0 for no limit of its own).
+    """Holds what the registry says of a namespace besides its object: its home nodes and its limit of decisions.
+
+    ``decision_limit`` is how many decisions of one key epoch it may use; 0 for no limit of its own.
 
     ``awaits_owner``: another account handed it to its owner, as registries up to 0.3.0 allow, and the owner has neither named
     home nodes nor given a right since. Until then the namespace gets nothing that nodes grant to that owner.
@@ -187,7 +188,7 @@ class NamespaceRow:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ImagesRow:
-    """Which images are allowed: the Merkle root, and the digest of the list of them that the mesh keeps."""
+    """Says which images are allowed: by their Merkle root, and by the digest of their list, which the mesh keeps."""
 
     root: Digest
     images: Digest
@@ -195,7 +196,7 @@ class ImagesRow:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class EpochRow:
-    """``digest`` is that of the KeyEpoch blob."""
+    """Holds one key epoch. ``digest`` is that of its KeyEpoch blob."""
 
     epoch: Epoch
     digest: Digest
@@ -203,7 +204,7 @@ class EpochRow:
 
 
 class Announced(StrEnum):
-    """What a notice is about."""
+    """Says what a notice is about."""
 
     POLICY = "policy"
     DECISION_LIMIT = "decision limit"
@@ -212,7 +213,7 @@ class Announced(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NoticeRow:
-    """A weaker limit that the registry has, and that nodes apply from ``due_s`` on (:mod:`veil.chain.events.notices`).
+    """Holds a weaker limit of the registry, which nodes apply from ``due_s`` on (:mod:`veil.chain.events.notices`).
 
     ``key`` is the namespace or the account that it is for, and ``value`` the policy's bytes or the limit's digits.
     """
@@ -225,7 +226,7 @@ class NoticeRow:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LogRow:
-    """One append to a shard's placement log. ``data`` is the digest of its LeafBatch, ``term`` that of ``block``."""
+    """Holds one append to a shard's placement log. ``data`` is the digest of its LeafBatch, ``term`` that of ``block``."""
 
     shard: Shard
     sequence: int
@@ -239,7 +240,7 @@ class LogRow:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BlockRow:
-    """One block that was applied, and the registry's head after it."""
+    """Holds one block that was applied, and the registry's head after it."""
 
     number: int
     hash: bytes
@@ -251,7 +252,7 @@ class BlockRow:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ProjectionCursor:
-    """Where the projection stands: go on after ``block``. ``known``: the newest applied blocks, newest last."""
+    """Says where the projection stands: reading continues after ``block``. ``known`` has the last applied blocks, in order."""
 
     block: int
     rv: int

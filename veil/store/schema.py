@@ -1,8 +1,8 @@
 """Defines the tables of ``store.db``.
 
-A change of any needs a new STORE_VERSION: the file is then rebuilt, not migrated. One more table needs none, if the node does
-without what it would have of earlier blocks. Nor does a new form of a message that waits for the cluster's least version:
-:class:`veil.store.projection.Projection` empties what a program wrote that was older than that.
+A change to any table needs a new STORE_VERSION: the file is then rebuilt, not migrated. A new table needs none, if the node can
+work without its rows for earlier blocks. Nor does a new form of a message that waits for the cluster's least version:
+:class:`veil.store.projection.Projection` empties a file that an older program wrote.
 
 ``objects`` has row ids, unlike the others: its rows are large and come in the order of random keys, which splits pages of a
 table that is its own index. Writing 10,000 took 0.44 s with it and 0.25 s without.

@@ -15,7 +15,7 @@ from veil.wire.policy import least_version_in
 def small_among(
     nodes: Iterable[NodeRow], records: Iterable[OrganisationRow], policy: bytes, organisation_of: Callable[[NodeRow], Address]
 ) -> set[PeerId]:
-    """Returns none while the cluster allows older nodes: those would rank the small ones as coordinators."""
+    """Returns the small members. There are none while the cluster allows older nodes, which would rank them as coordinators."""
     if not compatibility.SMALL_MEMBERS.is_in(least_version_in(policy)):
         return set()
     by_id = {record.id: record for record in records}

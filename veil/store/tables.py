@@ -12,11 +12,14 @@ from typing import Any
 import msgspec
 
 UNDO_S = 3600
-"""How old a block can be that is undone, by the chain's own time. Ethereum's are final after 13 to 19 minutes, a rollup's after
-18 to 30. With four blocks a second that is 14,400 blocks, or 1.1 MB."""
+"""The age up to which a block can be undone, by the chain's own time.
+
+Ethereum's are final after 13 to 19 minutes, a rollup's after 18 to 30. With four blocks a second that is 14,400 blocks, or 1.1
+MB.
+"""
 
 UNDO_BLOCKS = 256
-"""So many can be undone however old they are: some chains make a block only when there is a transaction."""
+"""This many blocks can be undone however old they are: some chains make a block only when there is a transaction."""
 
 UNDO_CHANGES_MAX = 65_536
 """How many changed rows can be undone: 75 MB of updated workloads, 18 a second for an hour."""
@@ -24,7 +27,7 @@ UNDO_CHANGES_MAX = 65_536
 
 @dataclass(frozen=True, slots=True)
 class Table:
-    """A table of ``store.db``: its columns in their order, the first ``key`` of them its primary key."""
+    """Describes a table of ``store.db``. The first ``key`` of its ``columns`` are its primary key."""
 
     name: str
     columns: tuple[str, ...]

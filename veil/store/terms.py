@@ -11,7 +11,10 @@ blocks, whatever a later policy says.
 from veil.types import Term
 
 TERM_S = 3600
-"""Over a hundred leases: a new coordinator may have to listen for one before it gives away what a dead node ran."""
+"""How long a term lasts: over a hundred leases.
+
+A new coordinator may have to listen for one whole lease before it places a dead node's replicas again.
+"""
 
 TERM_BLOCKS = 256
 
@@ -19,7 +22,7 @@ FIRST_HOUR = 1 << 32
 
 
 def term_of(number: int, timestamp_s: int, *, hourly: bool) -> Term:
-    """That of the block ``number``."""
+    """Returns the term of the block ``number``."""
     return Term(FIRST_HOUR + timestamp_s // TERM_S) if hourly else Term(number // TERM_BLOCKS)
 
 

@@ -4,8 +4,8 @@ Files stay for the cluster's retention and within a limit of bytes; the oldest g
 content, and a file that does not match it is reported and not used. Nothing is synced, because a lost file costs only an audit.
 
 Only the node's user can read the files (0600), and they are not sealed. A transcript holds ciphertexts, digests and signatures.
-Its partials open only to the decision, which the coordinator and the committee know anyway. And the key that would seal it lies
-in the same directory.
+Its partial decryptions reveal only the decision, which the coordinator and the committee know anyway. And the key that would seal
+it lies in the same directory.
 """
 
 import logging
@@ -42,7 +42,7 @@ Role = Literal["coordinator", "member"]
 M = TypeVar("M", bound=Message)
 
 
-class _Kept(NamedTuple):
+class _KeptFile(NamedTuple):
     size_bytes: int
     at_s: float
 
@@ -63,8 +63,8 @@ class Transcripts:
         self._clock = clock
         self._retention_s = retention_s
         self._max_bytes = max_bytes
-        self._files: OrderedDict[str, _Kept] = OrderedDict()
-        """By name, oldest first."""
+        self._files: OrderedDict[str, _KeptFile] = OrderedDict()
+        """The files by name, oldest first."""
         self._total_bytes = 0
         self._load()
 
@@ -81,7 +81,7 @@ class Transcripts:
         except OSError as error:
             raise _unavailable(self._directory, error) from error
         for at_s, name, size_bytes in sorted(files):
-            self._files[name] = _Kept(size_bytes, at_s)
+            self._files[name] = _KeptFile(size_bytes, at_s)
             self._total_bytes += size_bytes
 
     @property
@@ -99,7 +99,7 @@ class Transcripts:
         return self._read(_name(round, role), _transcript_in)
 
     def keep_takeover(self, round: RoundId, takeover: Signed) -> None:
-        """Raises StorageUnavailable."""
+        """Stores a round's signed takeover. Raises StorageUnavailable."""
         self._write(f"{round.hex()}.takeover", encode(takeover))
 
     def find_takeover(self, round: RoundId) -> Signed | None:
@@ -159,7 +159,7 @@ class Transcripts:
         except OSError as error:
             draft.unlink(missing_ok=True)
             raise _unavailable(path, error) from error
-        self._files[name] = _Kept(size_bytes, now_s)
+        self._files[name] = _KeptFile(size_bytes, now_s)
         self._total_bytes += size_bytes
 
     def _read(self, name: str, read: Callable[[bytes], M]) -> M | None:

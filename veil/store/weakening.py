@@ -19,7 +19,11 @@ def raises_limit(before: int, after: int) -> bool:
 
 
 def _more_decisions(old: ClusterPolicy, new: ClusterPolicy) -> bool:
-    """The default is no limit at all in an epoch with pads (:func:`veil.placement.promises.candidate_limit`)."""
+    """True if ``new`` allows more decisions for each candidate.
+
+    A return to the default counts too: that is no limit at all in an epoch with pads
+    (:func:`veil.placement.promises.candidate_limit`).
+    """
     before, after = old.decisions_per_candidate, new.decisions_per_candidate
     return after > before or after == DECISIONS_PER_CANDIDATE != before
 
@@ -51,7 +55,7 @@ def limits_in(content: bytes) -> ClusterPolicy | None:
 
 
 def notice_s(in_force: bytes) -> int:
-    """Returns how long a weakening waits under this policy. None waits while older nodes, which would not wait, take part."""
+    """Returns how long a weakening waits under this policy. It is 0 while older nodes, which would not wait, take part."""
     limits = limits_in(in_force)
     return limits.notice_s if limits is not None and compatibility.NOTICES.is_in(limits.least_version) else 0
 
@@ -74,7 +78,7 @@ def meanwhile(in_force: bytes, announced: bytes) -> bytes:
     fields = {name: value for name, value in new.items() if name not in weaker} | {
         name: old[name] for name in weaker if name in old
     }
-    if SIGNERS_FIELD in weaker and (kept := [one for one in old[SIGNERS_FIELD] if one in new.get(SIGNERS_FIELD, ())]):
+    if SIGNERS_FIELD in weaker and (kept := [signer for signer in old[SIGNERS_FIELD] if signer in new.get(SIGNERS_FIELD, ())]):
         fields[SIGNERS_FIELD] = kept
     return canonical([ClusterPolicy.__struct_config__.tag, fields])
 

@@ -65,44 +65,44 @@ from veil.wire.policy import has_hourly_terms, names_channel, reads_extensible
 ACTIVE = "Active"
 
 NODE = 0
-"""No kind of an object: that of nodes, where they are beside them."""
+"""The kind that nodes have in the table BEGUN. No object has this kind."""
 
 CHANNEL_KNOWN = (0, b"")
-"""The row of ENDED that is there once a policy has named a channel: before that nobody has to know what is over."""
+"""ENDED has a row with this key once a policy has named a state channel. Until then it records no deletions."""
 
 _NEWEST_OLD = """number = (SELECT max(number) FROM blocks WHERE number <
     (SELECT number FROM blocks WHERE timestamp_s > ? OR number > ? ORDER BY number LIMIT 1))"""
-"""The block before the oldest that is younger than a time, or above a number."""
+"""Selects the block before the oldest one that is younger than a time, or above a number."""
 
 
 class TooDeep(HeadMismatch):
-    """More blocks were replaced than can be undone: the projection has to be made anew."""
+    """More blocks were replaced than can be undone: the projection has to be rebuilt."""
 
 
 class Writer:
-    """``begin_block``, changes, ``end_block``, again and again; or ``rollback``."""
+    """Writes blocks: for each, call :meth:`begin_block`, its changes, and :meth:`end_block`. :meth:`rollback` undoes them."""
 
     def __init__(self, database: sqlite3.Connection, objects: dict[tuple[int, ObjectId], ObjectRow]) -> None:
         self._database = database
         self._tables = Tables(database)
         self._objects = objects
         self.touched: list[tuple[int, ObjectId]] = []
-        """The objects that may not be what they were."""
+        """The objects that may have changed."""
         self._block = self._time_s = 0
         self.term = Term(0)
-        """Of the block that was begun."""
+        """The term of the block that is being written."""
         self._tip = self._read_tip()
         self._hourly: bool | None = None
-        """What the policy says of terms; None before it was read."""
+        """True if the policy makes terms hourly; None until it is read."""
 
     @property
     def tip(self) -> BlockRow | None:
-        """The newest block; None before the first."""
+        """Returns the newest block; None before the first."""
         return self._tip
 
     @property
     def changed(self) -> set[str]:
-        """The names of the tables that are not what they were."""
+        """Returns the names of the tables that have changed."""
         return self._tables.changed
 
     def _read_tip(self) -> BlockRow | None:
@@ -112,7 +112,7 @@ class Writer:
     # blocks
 
     def begin_block(self, number: int, timestamp_s: int) -> None:
-        """What follows was done by block ``number``. The first block of a term fixes who was a member before it."""
+        """Begins the changes of block ``number``. The first block of a term records which nodes were members before it."""
         self._block, self._time_s, tip = number, timestamp_s, self._tip
         hourly = (tip is not None and is_hour(tip.term)) or self._is_hourly()
         self.term = term_of(number, timestamp_s, hourly=hourly)
@@ -135,13 +135,13 @@ class Writer:
         return self._hourly
 
     def end_block(self, row: BlockRow) -> None:
-        """Block ``row.number`` is complete; the cursor stands on it."""
+        """Completes block ``row.number``, and moves the cursor to it."""
         assert row.number == self._block, "a block ends that did not begin"
         self._tables.add_block((row.number, row.hash, row.timestamp_s, row.rv, row.accumulator, row.term))
         self._tip = row
 
     def rollback(self, to_block: int) -> None:
-        """Undo every block above ``to_block``. Raises TooDeep when how to is not known any more (:meth:`finish`)."""
+        """Undoes every block above ``to_block``. Raises TooDeep if :meth:`finish` has dropped the records for that."""
         if to_block < self._floor():
             raise TooDeep(f"the chain replaced blocks after {to_block}, further back than can be undone (UNDO_S={UNDO_S})")
         self._tables.undo(to_block)
@@ -154,34 +154,37 @@ class Writer:
         self._tip, self._hourly = self._read_tip(), None
 
     def finalize(self, level: str, block: int) -> None:
-        """Everything up to ``block`` has reached ``level``."""
+        """Records that every block up to ``block`` has reached the finality ``level``."""
         self._tables.changed.add("finality")
         self._database.execute("INSERT OR REPLACE INTO finality VALUES (?, ?)", (level, block))
 
     def finish(self) -> None:
-        """The end of the transaction: forget how to undo what is too old, or too much."""
+        """Writes the buffered rows at the end of the transaction, and drops the undo records that are too old, or too many."""
         before = self._floor()
-        floor = max(before, self._newest_old(), self._newest_too_many())
+        floor = max(before, self._floor_by_age(), self._floor_by_count())
         self._tables.keep(floor)
         if floor > before:
             self._tables.forget(floor)
             self._database.execute("INSERT OR REPLACE INTO meta VALUES ('floor', ?)", (floor,))
 
-    def _newest_old(self) -> int:
-        """The last block before those that can be undone; 0 for none."""
+    def _floor_by_age(self) -> int:
+        """Returns the newest block that is too old to be undone; 0 for none."""
         if self._tip is None:
             return 0
         rows = self._tables.scan(BLOCKS, _NEWEST_OLD, self._tip.timestamp_s - UNDO_S, self._tip.number - UNDO_BLOCKS)
         return rows[0][0] if rows else 0
 
-    def _newest_too_many(self) -> int:
-        """The last block before those whose changes are UNDO_CHANGES_MAX, without this transaction's; 0 for none."""
-        last = "SELECT block FROM undo WHERE n <= (SELECT max(n) FROM undo) - ? ORDER BY n DESC LIMIT 1"
-        row = self._database.execute(last, (UNDO_CHANGES_MAX,)).fetchone()
+    def _floor_by_count(self) -> int:
+        """Returns the newest block with a change before the last UNDO_CHANGES_MAX; 0 for none.
+
+        This transaction's do not count.
+        """
+        query = "SELECT block FROM undo WHERE n <= (SELECT max(n) FROM undo) - ? ORDER BY n DESC LIMIT 1"
+        row = self._database.execute(query, (UNDO_CHANGES_MAX,)).fetchone()
         return row[0] if row else 0
 
     def _floor(self) -> int:
-        """The deepest block that can be gone back to."""
+        """Returns the oldest block that a rollback can go back to."""
         row = self._database.execute("SELECT value FROM meta WHERE name='floor'").fetchone()
         return row[0] if row else 0
 
@@ -209,11 +212,11 @@ class Writer:
         )
         self._tables.write(OBJECTS, values, block=self._block, new=new)
         if new:
-            self._begins(row.kind, row.object_id)
+            self._note_begun(row.kind, row.object_id)
         if new and row.kind == KINDS["Namespace"]:
             note_creation(self._tables, row, self._block)
 
-    def _begins(self, kind: int, id: bytes) -> None:
+    def _note_begun(self, kind: int, id: bytes) -> None:
         if self._time_s:
             self._tables.write(BEGUN, (kind, id, self._time_s), block=self._block)
 
@@ -242,12 +245,12 @@ class Writer:
         return node_from(row) if row else None
 
     def put_node(self, row: NodeRow) -> None:
-        """``name``, ``labels`` and ``taints`` are not stored: they follow from ``info``."""
+        """Stores a node, without its ``name``, ``labels`` and ``taints``: they follow from ``info``."""
         info = encode(row.info) if row.info else b""
         state = (row.operator, row.status, int(row.proven), info, row.down_incarnation, row.registered_rv)
         former = msgspec.msgpack.encode(row.former)
         if self._tables.read(NODES, row.peer) is None:
-            self._begins(NODE, row.peer)
+            self._note_begun(NODE, row.peer)
         self._tables.write(NODES, (row.peer, *state, row.vouched, row.vouched_by, former), block=self._block)
         address_blocks.follow_node(self._tables, row.peer, row.status, self._block)
 
@@ -273,7 +276,7 @@ class Writer:
         self._tables.write(COUNCIL, (1, council), block=self._block)
 
     def put_owner_role(self, owner: Address, role: bytes) -> None:
-        """The address ``owner`` stands for ``role`` (32 bytes) from now on, in every namespace."""
+        """Records that the address ``owner`` stands for ``role`` (32 bytes) from now on, in every namespace."""
         self._tables.write(OWNER_ROLES, (owner, role), block=self._block)
 
     def owns(self, owner: Address, account: Address) -> bool:
@@ -283,31 +286,31 @@ class Writer:
         return owner == account or bool(held and held[2])
 
     def put_rights(self, namespace: NamespaceId, owner: Address, account: Address, rights: int) -> None:
-        """What ``owner`` lets ``account`` do, a :class:`veil.chain.records.Right`."""
+        """Records what ``owner`` lets ``account`` do, as a :class:`veil.chain.records.Right`."""
         self._tables.write(RIGHTS, (namespace, owner, account, rights), block=self._block)
 
     def end_rights(self, namespace: NamespaceId) -> None:
-        """Nobody has any that was given in ``namespace``."""
+        """Revokes all rights that were given in ``namespace``."""
         for _, owner, account, rights in self._tables.scan(RIGHTS, "namespace = ?", namespace):
             if rights:
                 self.put_rights(namespace, owner, account, 0)
 
     def put_role(self, role: bytes, account: Address, *, held: bool) -> None:
-        """Whether ``account`` holds ``role`` (32 bytes)."""
+        """Records whether ``account`` holds ``role`` (32 bytes)."""
         self._tables.write(ROLES, (role, account, int(held)), block=self._block)
 
     def put_images(self, row: ImagesRow) -> None:
         self._tables.write(IMAGES, (1, row.root, row.images), block=self._block)
 
     def put_manifest(self, name: Digest, manifest: Digest) -> None:
-        """What the image ``name`` (a digest of its reference) stands for; zeros for nothing any more."""
+        """Records the manifest that the image ``name`` (a digest of its reference) stands for. Zeros end the commitment."""
         self._tables.write(MANIFESTS, (name, manifest), block=self._block)
 
     def put_epoch(self, row: EpochRow) -> None:
         self._tables.write(EPOCHS, (row.epoch, row.digest, int(row.active)), block=self._block)
 
     def epochs(self) -> list[EpochRow]:
-        """Oldest first."""
+        """Returns the epochs, oldest first."""
         return [EpochRow(epoch=e, digest=d, active=bool(a)) for e, d, a in self._tables.scan(EPOCHS)]
 
     @property
@@ -347,39 +350,39 @@ class Writer:
 
 
 def block_from(row: Row) -> BlockRow:
-    """The row of the ``blocks`` table as a value."""
+    """Returns a row of the ``blocks`` table as a value."""
     values: dict[str, Any] = dict(zip(BLOCKS.columns, row, strict=True))
     return BlockRow(**values)
 
 
 def notice_from(row: Row) -> NoticeRow:
-    """The row of the ``notices`` table as a value."""
+    """Returns a row of the ``notices`` table as a value."""
     return NoticeRow(what=Announced(row[0]), key=row[1], value=row[2], due_s=row[3])
 
 
 def object_from(row: Row) -> ObjectRow:
-    """The row of the ``objects`` table as a value."""
+    """Returns a row of the ``objects`` table as a value."""
     values: dict[str, Any] = dict(zip(OBJECTS.columns, row, strict=True))
     values["deleting"] = bool(values["deleting"])
     return ObjectRow(**values)
 
 
 def organisation_from(row: Row) -> OrganisationRow:
-    """The row of the ``organisation_records`` table as a value."""
+    """Returns a row of the ``organisation_records`` table as a value."""
     values: dict[str, Any] = dict(zip(ORGANISATION_RECORDS.columns, row, strict=True))
     values["witness"] = bool(values["witness"])
     return OrganisationRow(**values)
 
 
 def namespace_from(row: Row) -> NamespaceRow:
-    """The row of the ``namespaces`` table as a value."""
+    """Returns a row of the ``namespaces`` table as a value."""
     namespace, homes, limit, awaits_owner = row
     peers = tuple(PeerId(homes[i : i + 32]) for i in range(0, len(homes), 32))
     return NamespaceRow(namespace=namespace, homes=peers, decision_limit=limit, awaits_owner=bool(awaits_owner))
 
 
 def node_from(row: Row) -> NodeRow:
-    """The row of the ``nodes`` table as a value, before names are made unique."""
+    """Returns a row of the ``nodes`` table as a value, before names are made unique."""
     peer, operator, status, proven, data, down, registered_rv, vouched, vouched_by, former = row
     info = decode(data, NodeInfo) if data else None
     return NodeRow(
@@ -400,7 +403,7 @@ def node_from(row: Row) -> NodeRow:
 
 
 def _labels(info: NodeInfo, vouched: bytes) -> dict[str, str]:
-    """What counts of a node's own word: all of it, or where somebody vouches for labels by digest, exactly those."""
+    """Returns a node's labels. If other labels were ``vouched`` for, only its host name and its platform's labels count."""
     trusted = not vouched or labels_digest(info.all_labels) == vouched
-    said = {name: value for name, value in info.all_labels.items() if trusted or name == HOSTNAME_LABEL}
-    return info.offers.platform_labels | said
+    own_labels = {name: value for name, value in info.all_labels.items() if trusted or name == HOSTNAME_LABEL}
+    return info.offers.platform_labels | own_labels

@@ -17,9 +17,9 @@ OVERDUE_PERIODS = 2
 
 
 def backup_condition(claim: Obj, store: ObjectStore, now_s: float) -> Obj | None:
-    """Returns None for a claim without a rule, and for one whose rule is sealed to other nodes."""
+    """Returns the claim's condition BackedUp; None if it has no rule, or if its rule is sealed to other nodes."""
     backed = backed_claim(store, claim["metadata"]["namespace"], claim["metadata"]["name"])
-    return _of_copies(backed, store, now_s) if backed is not None else _of_annotation(claim, store)
+    return _condition_of_backups(backed, store, now_s) if backed is not None else _condition_of_annotation(claim, store)
 
 
 def has_stopped(condition: Obj) -> bool:
@@ -27,7 +27,7 @@ def has_stopped(condition: Obj) -> bool:
     return bool(condition["status"] == "False" and condition["reason"] != RULE_REMOVED)
 
 
-def _of_copies(claim: BackedClaim, store: ObjectStore, now_s: float) -> Obj:
+def _condition_of_backups(claim: BackedClaim, store: ObjectStore, now_s: float) -> Obj:
     state, rule = state_of(claim, store), claim.rule
     last_s = state.copied_s or claim.since_s
     if rule.problem:
@@ -44,12 +44,12 @@ def _of_copies(claim: BackedClaim, store: ObjectStore, now_s: float) -> Obj:
     return _condition("True", "CopiesMade", f"the last backup began at {rfc3339(last_s)}", max(claim.since_s, state.failed_s))
 
 
-def _of_annotation(claim: Obj, store: ObjectStore) -> Obj | None:
+def _condition_of_annotation(claim: Obj, store: ObjectStore) -> Obj | None:
     """Returns why an annotation on this node has no effect."""
     namespace, name = claim["metadata"]["namespace"], claim["metadata"]["name"]
     workloads = store.list("Workload", namespace) if name[-1].isdigit() else ()
     owners = [claim] if backup_rules(claim) else []
-    owners += [one for one in workloads if (own := as_own(one, name)) and own.volume in backup_rules(one)]
+    owners += [workload for workload in workloads if (own := as_own(workload, name)) and own.volume in backup_rules(workload)]
     for owner in owners:
         record = store.find(RECORD, namespace, record_name := rules_name(owner["kind"], owner["metadata"]["name"]))
         if record is None:

@@ -45,7 +45,7 @@ class RestoreOrder(Struct, frozen=True, kw_only=True, rename="camel"):
 
     id: str
     copies: dict[str, ListedCopy]
-    """By the claims' names."""
+    """The backup to restore, by the name of its claim."""
     since_s: int
     place: str
     """Where the data was when the user asked."""

@@ -1,4 +1,4 @@
-"""``journal.db``: what only this node knows. Never deleted; every write is on disk before anything acts on it."""
+"""``journal.db`` holds what only this node knows. It is never deleted, and every write is on disk before anything acts on it."""
 
 from veil.store.journal.bindings import Binding, BindingState
 from veil.store.journal.journal import Journal, id_of

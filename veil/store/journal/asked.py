@@ -3,11 +3,11 @@
 A payer has an allowance for each hour, and begins with that of a day. What it does not use adds up for a week, so that a rollout,
 or a dead node's replicas, need not wait.
 
-A new template counts as one replica more: replicas of different sizes tell twice as much as those of one
-(``python -m bench.leakage``). What was asked for within a day and is asked for again has an allowance of its own, or a workload
-that finds no place would hold up what is new. Such a question counts once, whatever it is about: it is the same again.
+A new template counts as one replica more: replicas of different sizes reveal twice as much as those of one size (``python -m
+bench.leakage``). A question that repeats one of the last day draws on a second allowance, or a workload that finds no place would
+hold up new ones. It counts once, however many replicas it is about.
 
-Where marks are sealed, a question tells as much as it has marks. Each new replica pays for one, so the follow-up decisions of a
+Where marks are sealed, a question reveals as much as it has marks. Each new replica pays for one, so the follow-up decisions of a
 workload cost nothing more; every mark beyond those counts as a replica.
 """
 
@@ -48,12 +48,15 @@ class QuestionCounts:
         self._database = database
 
     def allows(self, payer: bytes, replicas: Sequence[ReplicaKey], per_hour: int, now_s: int, marks: int | None = None) -> bool:
-        """True if these may be decided about. The last question may go over: then the next waits longer, unless it is paid."""
+        """True if the payer's allowance permits a decision about ``replicas``.
+
+        A question may exceed what is left: then the next one waits longer, unless it costs nothing.
+        """
         price = self._price(replicas, now_s, marks)
         return not price.cost or self._used(payer, price.again, per_hour, now_s) < per_hour * SAVED_HOURS
 
     def take(self, payer: bytes, replicas: Sequence[ReplicaKey], per_hour: int, now_s: int, marks: int | None = None) -> None:
-        """Records that these are decided about, durably once it returns."""
+        """Charges the payer for a decision about ``replicas``. That is on disk when it returns."""
         price = self._price(replicas, now_s, marks)
         used = self._used(payer, price.again, per_hour, now_s) + price.cost
         with transaction(self._database) as database:
@@ -68,7 +71,7 @@ class QuestionCounts:
     def _price(self, replicas: Sequence[ReplicaKey], now_s: int, marks: int | None) -> _Price:
         query = "SELECT replica FROM asked WHERE object_id=? AND generation=? AND at_s > ?"
         known = {row[0] for row in self._database.execute(query, (*replicas[0][:2], now_s - REMEMBERED_S))}
-        new = sum(one.replica not in known for one in replicas)
+        new = sum(key.replica not in known for key in replicas)
         cost = new + (not known)
         if marks is None:
             return _Price(not new, cost or 1)
@@ -78,7 +81,7 @@ class QuestionCounts:
         return _Price(not new, cost + max(0, -left), max(0, left))
 
     def _used(self, payer: bytes, again: bool, per_hour: int, now_s: int) -> float:
-        """Of what was saved up: an hour gives ``per_hour`` of it back."""
+        """Returns how much of a week's allowance the payer has used up. Each hour gives ``per_hour`` of it back."""
         query = "SELECT used, at_s FROM allowances WHERE namespace=? AND again=?"
         used, at_s = self._database.execute(query, (payer, again)).fetchone() or (per_hour * (SAVED_HOURS - FIRST_HOURS), now_s)
         return max(0.0, float(used) - per_hour * max(0, now_s - at_s) / HOUR_S)

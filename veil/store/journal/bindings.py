@@ -17,7 +17,7 @@ BindingState = Literal["reserved", "bound", "superseded"]
 
 @dataclass(frozen=True, kw_only=True)
 class Binding:
-    """One replica here.
+    """Describes one replica on this node. Its ``state`` is one of three.
 
     ``reserved``: capacity is promised until ``expires_s`` (Unix seconds). ``bound``: its leaf is on the chain. ``superseded``:
     another node holds it now, or it is not wanted; it is being stopped.
@@ -82,7 +82,7 @@ class Bindings:
                 sync(self._database)
 
     def put(self, binding: Binding) -> None:
-        """Insert or replace."""
+        """Inserts or replaces a binding."""
         row = astuple(replace(binding, template=self._key.seal(binding.template)))
         with unsynced(self._database) if self._blocks else nullcontext(), transaction(self._database) as database:
             database.execute("INSERT OR REPLACE INTO bindings VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", row)
@@ -91,17 +91,17 @@ class Bindings:
     def get(self, object_id: ObjectId, generation: int, replica: int) -> Binding | None:
         query = "SELECT * FROM bindings WHERE object_id=? AND generation=? AND replica=?"
         row = self._database.execute(query, (object_id, generation, replica)).fetchone()
-        return _from(row, self._key) if row else None
+        return _binding_from(row, self._key) if row else None
 
     def all(self) -> list[Binding]:
-        """By object, generation and replica."""
+        """Returns all bindings, sorted by object, generation and replica."""
         return [
-            _from(row, self._key)
+            _binding_from(row, self._key)
             for row in self._database.execute("SELECT * FROM bindings ORDER BY object_id, generation, replica")
         ]
 
     def remove(self, object_id: ObjectId, generation: int, replica: int) -> None:
-        """Not there = done. Its template and its figures leave the disk with it."""
+        """Removes a binding if it exists, and wipes its template and its figures from the disk."""
         with transaction(self._database) as database:
             database.execute(
                 "DELETE FROM bindings WHERE object_id=? AND generation=? AND replica=?", (object_id, generation, replica)
@@ -109,7 +109,7 @@ class Bindings:
         wipe(self._database)
 
 
-def _from(
+def _binding_from(
     row: tuple[ObjectId, Generation, int, BindingState, bytes, bytes, bytes, bytes, int, str, str, bytes], key: DiskKey
 ) -> Binding:
     object_id, generation, replica, state, bound, leaf, resources, template, expires_s, workload, namespace, endorsements = row

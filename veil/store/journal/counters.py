@@ -6,7 +6,7 @@ from veil.store.database import transaction
 
 
 class Counters:
-    """Named counters, each beginning at 0; a name is made by its first use."""
+    """Keeps named counters. Each begins at 0, and is created by its first use."""
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database

@@ -1,4 +1,4 @@
-"""Copies the tables of a journal of which an older state does no harm.
+"""Copies those tables of a journal that can be restored in an older state without harm.
 
 The copy has no id, so each node that opens it has a new journal, and the registry gives it no share of the present keys.
 """

@@ -30,7 +30,7 @@ from veil.store.sealed_columns import seal_columns
 
 
 class Journal:
-    """One node's journal. Used from one thread. Its calls raise StorageUnavailable when the disk takes no writes.
+    """Holds one node's journal. Use it from one thread only. Its calls raise StorageUnavailable if the disk cannot be written.
 
     ``key`` seals templates and tasks, which hold the values of Secrets.
     Raises StorageUnavailable, or ConfigInvalid when the file is damaged or newer than this program.
@@ -53,7 +53,7 @@ class Journal:
         self.usage = UsageMeters(self._database)
         self.usage_peaks = UsagePeaks(self._database)
         self.id = self._identify()
-        """16 random bytes, made with the file: a journal that was lost and begun anew has another."""
+        """16 random bytes, made with the file: a journal that was lost and created again has others."""
 
     def _identify(self) -> bytes:
         with transaction(self._database) as database:
@@ -68,9 +68,9 @@ class Journal:
 
 
 def id_of(path: Path) -> bytes | None:
-    """:attr:`Journal.id` of the journal at ``path``, which a node may be using; None if there is none. Changes nothing.
+    """Returns the :attr:`Journal.id` of the journal at ``path``; None if there is none.
 
-    Raises StorageUnavailable.
+    It changes nothing, so a node may be using the journal. Raises StorageUnavailable.
     """
     if not path.exists():
         return None

@@ -8,7 +8,7 @@ from veil.store.database import transaction
 
 @dataclass(frozen=True, slots=True)
 class PendingTransaction:
-    """``id`` is its hash in hexadecimal; ``description`` is for people; ``raw`` is what is sent."""
+    """Holds a signed transaction. ``id`` is its hash in hexadecimal; ``description`` is for people; ``raw`` is what is sent."""
 
     id: str
     description: str

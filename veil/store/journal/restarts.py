@@ -8,7 +8,7 @@ from veil.store.database import transaction
 
 
 class RunEnd(NamedTuple):
-    """How the run of a container that began at ``started_s`` ended. The reason is empty where none has."""
+    """Says how a container's run that began at ``started_s`` has ended. The reason is empty if no run has ended."""
 
     reason: str = ""
     exit_code: int = 0
@@ -21,7 +21,7 @@ NO_END = RunEnd()
 
 @dataclass(frozen=True, slots=True)
 class RestartRow:
-    """``last_s`` is in Unix seconds, ``backoff_s`` the wait before the next restart."""
+    """Holds one container's restarts. ``last_s`` is in Unix seconds, and ``backoff_s`` is the wait before the next restart."""
 
     count: int = 0
     last_s: float = 0.0
@@ -34,7 +34,7 @@ class RestartCounts:
         self._database = database
 
     def get(self, instance: str, container: str) -> RestartRow:
-        """All zero when it never was restarted."""
+        """Returns a container's row, which is all zero if it was never restarted."""
         query = (
             "SELECT count, last_s, backoff_s, end_reason, end_code, end_started_s, end_finished_s "
             "FROM restarts WHERE instance=? AND container=?"

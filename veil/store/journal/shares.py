@@ -1,4 +1,7 @@
-"""This node's shares of the epochs' secret keys. Without its share, and so without its journal, a member does not decrypt."""
+"""Stores this node's shares of the epochs' secret keys.
+
+Without its share, and so without its journal, a member does not decrypt.
+"""
 
 import sqlite3
 
@@ -7,7 +10,7 @@ from veil.types import Epoch, Secret
 
 
 class StoredShares:
-    """The bytes as the caller has them: sealed to this node, or bare (the file is readable by its owner only)."""
+    """Keeps each share as the caller passes it: sealed to this node, or unsealed (the file is readable by its owner only)."""
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
@@ -24,7 +27,7 @@ class StoredShares:
         return [Epoch(row[0]) for row in self._database.execute("SELECT epoch FROM shares ORDER BY epoch")]
 
     def remove(self, epoch: Epoch) -> None:
-        """Its bytes are on the disk no more once this returns. Raises StorageUnavailable."""
+        """Removes an epoch's share, and wipes its bytes from the disk. Raises StorageUnavailable."""
         with transaction(self._database) as database:
             database.execute("DELETE FROM shares WHERE epoch=?", (epoch,))
         wipe(self._database)

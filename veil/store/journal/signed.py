@@ -7,11 +7,11 @@ from veil.store.database import transaction
 from veil.types import Digest, ReplicaKey, Term
 
 TERMS_KEPT = 2
-"""The present term and the one before: nothing is signed for any other."""
+"""Leaves are kept for the present term and the one before, because nothing is signed for any other."""
 
 
 class SignedLeaves:
-    """Written before a signature leaves the process."""
+    """Keeps the signed leaves. A leaf is recorded before its signature leaves the process."""
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
@@ -24,10 +24,10 @@ class SignedLeaves:
         instead_of: Collection[Digest] = (),
         vacant: Collection[ReplicaKey] = (),
     ) -> bool:
-        """Take these for ``term``. False, and nothing is taken, when one of the replicas has another leaf in it, but for those of
-        ``instead_of`` and of the ``vacant`` replicas.
+        """Records ``leaves`` for ``term``. Returns False, and records none, if a replica already has another leaf in that term.
 
-        True again for the same leaves, so that a lost answer can be asked for anew.
+        A leaf in ``instead_of``, and that of a ``vacant`` replica, may be replaced. It returns True again for the same leaves, so
+        that a lost answer can be repeated.
         """
         with transaction(self._database) as database:
             database.execute("DELETE FROM signed_leaves WHERE term <= ?", (term - TERMS_KEPT,))

@@ -14,7 +14,9 @@ class SingleRunProofs:
         self._database = database
 
     def all(self) -> list[tuple[bytes, bool]]:
-        return [(proof, bool(well)) for proof, well in self._database.execute("SELECT proof, succeeded FROM single_runs")]
+        return [
+            (proof, bool(succeeded)) for proof, succeeded in self._database.execute("SELECT proof, succeeded FROM single_runs")
+        ]
 
     def put(self, leaf: Digest, proof: bytes, *, succeeded: bool) -> None:
         with transaction(self._database) as database:

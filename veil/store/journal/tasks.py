@@ -21,7 +21,7 @@ class TaskObjects:
         """Removes, then inserts or replaces, in one transaction."""
         with transaction(self._database) as database:
             database.executemany("DELETE FROM task_objects WHERE namespace=? AND task=? AND replica=?", map(_key, removed))
-            rows = ((*_key(one), self._key.seal(msgspec.json.encode(one))) for one in put)
+            rows = ((*_key(obj), self._key.seal(msgspec.json.encode(obj))) for obj in put)
             database.executemany("INSERT OR REPLACE INTO task_objects VALUES (?, ?, ?, ?)", rows)
 
     def of(self, namespace: str, task: str) -> list[Obj]:
@@ -50,7 +50,7 @@ class HostedTasks:
     def write(self, put: Mapping[str, bytes], removed: Iterable[str] = ()) -> None:
         """Removes, then inserts or replaces, in one transaction."""
         with transaction(self._database) as database:
-            database.executemany("DELETE FROM hosted_tasks WHERE instance=?", ((one,) for one in removed))
+            database.executemany("DELETE FROM hosted_tasks WHERE instance=?", ((instance,) for instance in removed))
             rows = ((instance, self._key.seal(record)) for instance, record in put.items())
             database.executemany("INSERT OR REPLACE INTO hosted_tasks VALUES (?, ?)", rows)
         self._has_written = True
@@ -60,7 +60,7 @@ class HostedTasks:
         return [self._key.open(record) for (record,) in self._database.execute("SELECT record FROM hosted_tasks ORDER BY rowid")]
 
     def wipe(self) -> None:
-        """Has the templates that were replaced or removed leave the disk."""
+        """Wipes the templates that were replaced or removed from the disk."""
         if self._has_written:
             wipe(self._database)
             self._has_written = False

@@ -20,7 +20,7 @@ LENT, BORROWED, DISPUTED = "lent", "borrowed", "disputed"
 """The sides of a meter. A borrower counts as disputed what a lender reports beyond the possible."""
 
 GRAINS = ((400 * DAY_MS, DAY_MS), (2 * DAY_MS, HOUR_MS), (2 * HOUR_MS, MINUTE_MS))
-"""From which age on the record is exact only at each full day, hour and minute of UTC. Before, it is at each second."""
+"""From which age on the record is exact only at each full day, hour and minute of UTC. A younger one is exact at each second."""
 
 KEPT_MS = 10 * 366 * DAY_MS
 """With GRAINS, this bounds a meter to some 55,000 readings."""
@@ -35,7 +35,7 @@ class UsageMeter:
     namespace: NamespaceId
     partner: str
     partner_name: str = field(default="", compare=False)
-    """Is kept for when the registry has forgotten the partner."""
+    """The name is kept for when the registry has forgotten the partner."""
 
 
 class UsageSpan(NamedTuple):
@@ -51,7 +51,7 @@ class _Reading(NamedTuple):
 
 
 def grain_ms(age_ms: int) -> int:
-    """Returns at the multiples of which time the record of that age is exact."""
+    """Returns the resolution of a record of that age: it is exact at each multiple of this time."""
     return next((grain for least_age_ms, grain in GRAINS if age_ms >= least_age_ms), SECOND_MS)
 
 
@@ -60,7 +60,7 @@ class UsageMeters:
         self._database = database
 
     def counted_ms(self, machine: PeerId) -> int:
-        """Returns up to when the record has that machine's hours; 0 if it has never had any word of them."""
+        """Returns up to when the record has that machine's hours; 0 if it has none."""
         row = self._database.execute("SELECT counted_ms FROM usage_machines WHERE machine=?", (machine,)).fetchone()
         return row[0] if row else 0
 

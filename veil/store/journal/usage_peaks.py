@@ -31,7 +31,7 @@ class UsagePeaks:
         return Amounts.largest(self._in_force(namespace, hour - back)[1] for back in (0, 1))
 
     def raise_since(self, namespace: NamespaceId, since_ms: int, asked: Amounts) -> None:
-        """Lets the namespace have asked for at least so much from an earlier moment on."""
+        """Raises the namespace's peaks to at least ``asked``, from the earlier moment ``since_ms`` on."""
         first = since_ms // HOUR_MS
         rows = self._database.execute("SELECT hour, peak FROM usage_peaks WHERE namespace=? AND hour>?", (namespace, first))
         peaks = [(first, self._in_force(namespace, first)[1]), *((hour, Amounts.unpack(peak)) for hour, peak in rows)]
@@ -48,7 +48,7 @@ class UsagePeaks:
         return Amounts.total(self.at(namespace, start).times((end - start) / HOUR_MS) for start, end in pairwise(edges))
 
     def forget(self, namespace: NamespaceId, before_ms: int) -> None:
-        """Removes the rows that say nothing of a later time."""
+        """Removes the rows that matter only before ``before_ms``."""
         hour, peak = self._in_force(namespace, before_ms // HOUR_MS)
         with transaction(self._database) as database:
             database.execute("DELETE FROM usage_peaks WHERE namespace=? AND hour<?", (namespace, hour if any(peak) else hour + 1))
