@@ -22,10 +22,10 @@ from veil.rollout.instance import PLAN_HEADER
 
 SOCKET_VARIABLE = "VEIL_CONTROLLERS_SOCKET"
 EVERYBODY_VARIABLE = "VEIL_EVERYBODY_SOCKET"
-"""This socket shows all objects, not only those that this node is in charge of; without it the other one is taken."""
+"""This socket shows all objects, not only those that this node is in charge of; without it, SOCKET_VARIABLE's is used."""
 
 ERROR_BACKOFFS_S = (0.1, 0.2, 0.5, 1.0, 2.0, 5.0)
-"""kopf's own pauses start at a second: too slow for a socket on the same machine."""
+"""kopf's pauses after errors. Its defaults start at a second, which is too slow for a socket on the same machine."""
 
 
 def config(variable: str = SOCKET_VARIABLE) -> KubeConfig:
@@ -38,7 +38,7 @@ def config(variable: str = SOCKET_VARIABLE) -> KubeConfig:
 
 @kopf.on.login()
 async def login(**_: Any) -> kopf.AiohttpSession:
-    """kopf watches over the same socket. Each event costs it a millisecond, so it is sent none that handlers ignore."""
+    """Connects kopf to the same socket. Each event costs kopf a millisecond, so it asks for none that the handlers ignore."""
     connector = aiohttp.UnixConnector(str(config().socket), limit=0)
     session = aiohttp.ClientSession(connector=connector, headers={PLAN_HEADER: "true"})  # noqa: TID251 - this node's own API
     return kopf.AiohttpSession(server="http://localhost", aiohttp_session=session, default_namespace="default")

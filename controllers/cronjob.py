@@ -1,8 +1,8 @@
 """The CronJob controller begins a run, which is a Workload, whenever one is due, and deletes old ones.
 
-What is to be done is decided by :func:`veil.rollout.runs.step`; here are only the times to look, and what a look does. Only the
-first home node that is alive is shown the CronJobs of a namespace, so it alone begins runs. Should two think so for a moment,
-both make the same run, and the second one is told AlreadyExists.
+:func:`veil.rollout.runs.step` decides what to do; this module decides when to ask it, and carries out the answer. Only the first
+home node that is alive is shown the CronJobs of a namespace, so it alone begins runs. If two nodes act for a moment, both create
+the same run, and the second gets AlreadyExists.
 """
 
 import contextlib
@@ -65,15 +65,20 @@ class CronJobController:
         self._everybody = everybody
         self._now_s = now_s
         self._since_s: dict[CronJobName, float] = {}
-        """Since when this node acts for each. What was due before is left out, unless its status or its runs tell of it."""
+        """Since when this node acts for each CronJob.
+
+        
+
+        Runs that were due before then are skipped, unless the CronJob's status or its runs show when the last one was due.
+        """
 
     def seen(self, cronjob: Obj) -> None:
-        """Takes the event that a CronJob is there, and may have changed."""
+        """Handles the event that a CronJob exists, and may have changed."""
         self._since_s.setdefault(_key_of(cronjob), self._now_s())
         self.queue.add(_key_of(cronjob))
 
     def gone(self, cronjob: Obj) -> None:
-        """Takes the event that another node acts for it, or that it is deleted: then the node deletes its runs."""
+        """Handles the event that another node acts for a CronJob, or that it is deleted, in which case the node deletes its runs."""
         self._since_s.pop(_key_of(cronjob), None)
         self.queue.cancel(_key_of(cronjob))
 
@@ -92,21 +97,21 @@ class CronJobController:
     async def _act(self, key: CronJobName, cronjob: Obj, since_s: float) -> None:
         runs, now_s = await self._runs(key), self._now_s()
         last_s = _seconds((cronjob.get("status") or {}).get("lastScheduleTime", ""))
-        found = step(cronjob["spec"], runs, since_s=last_s or (0.0 if any(run.due_s for run in runs) else since_s), now_s=now_s)
-        for run in found.remove:
+        plan = step(cronjob["spec"], runs, since_s=last_s or (0.0 if any(run.due_s for run in runs) else since_s), now_s=now_s)
+        for run in plan.remove:
             await self._remove(key, run)
-        if found.begin_s is None:
+        if plan.begin_s is None:
             return
-        name, following = run_name(key.name, found.begin_s), next_run_name(key.name, cronjob["spec"], found.begin_s)
+        name, following = run_name(key.name, plan.begin_s), next_run_name(key.name, cronjob["spec"], plan.begin_s)
         with contextlib.suppress(AlreadyExists):
             await self._everybody.create(WORKLOADS, workload_for(cronjob, name, following), key.namespace)
         log.info("CronJob %s: started %s", key, name)
-        change = {"status": {"lastScheduleTime": rfc3339(found.begin_s)}}
+        change = {"status": {"lastScheduleTime": rfc3339(plan.begin_s)}}
         await self._mine.patch(CRONJOBS, key.name, change, key.namespace, subresource="status")
 
     async def _runs(self, key: CronJobName) -> list[Run]:
-        found = await self._everybody.list(WORKLOADS, key.namespace, labels=f"{LABEL_CRONJOB}={key.name}")
-        return [run_of(one) for one in found["items"]]
+        workloads = await self._everybody.list(WORKLOADS, key.namespace, labels=f"{LABEL_CRONJOB}={key.name}")
+        return [run_of(workload) for workload in workloads["items"]]
 
     async def _remove(self, key: CronJobName, run: Run) -> None:
         """Removes a run, unless it is gone already or another one has its name by now."""

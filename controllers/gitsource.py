@@ -1,8 +1,9 @@
 """The GitSource controller follows repositories, so that what the newest commit describes is what runs.
 
-What a sync does is in :mod:`veil.gitops.sync`; here is when: at once for a source that is new or was changed, then at its
-interval, later after failures. Each source is followed by itself, so that a slow server holds up no other. A sync can be cut off
-anywhere, by a change of its source as well as by the end of the process: the next one finds what is left to do.
+:mod:`veil.gitops.sync` does the syncing, and this module decides when: at once for a source that is new or was changed, then at
+its interval, and with growing pauses after failures. Each source is followed by itself, so that a slow server holds up no other.
+A sync can be cut off anywhere, by a change of its source as well as by the end of the process: the next one finds what is left to
+do.
 
 Against any Kubernetes API that has Veil's kinds, with the kubeconfig that ``KUBECONFIG`` names:
 
@@ -56,7 +57,7 @@ class GitSourceName(NamedTuple):
 
 
 class Followed(NamedTuple):
-    """A source is followed anew when its ``facts`` change."""
+    """Holds the state of one followed source. Following restarts when its ``facts`` change."""
 
     facts: object
     backoff: Backoff
@@ -74,13 +75,13 @@ class GitSourceController:
         self._followed: dict[GitSourceName, Followed] = {}
 
     def seen(self, source: Obj) -> None:
-        """Takes the event that a source is there, and may have changed: what is under way for another spec ends.
+        """Handles the event that a source exists, and may have changed. A sync that is under way for another spec is cancelled.
 
         Metadata counts too: it raises the generation, which the conditions have to follow.
         """
         key, metadata = _key_of(source), metadata_of(source)
-        counted = ("uid", "deletionTimestamp", "labels", "annotations", "finalizers", "ownerReferences")
-        facts = (*(metadata.get(name) or None for name in counted), source.get("spec"))
+        counted_fields = ("uid", "deletionTimestamp", "labels", "annotations", "finalizers", "ownerReferences")
+        facts = (*(metadata.get(name) or None for name in counted_fields), source.get("spec"))
         if key in self._followed and self._followed[key].facts == facts:
             return
         self._end(key)
@@ -90,7 +91,7 @@ class GitSourceController:
             self.queue.add(key)
 
     def gone(self, source: Obj) -> None:
-        """Takes the event that nothing is left of a source, or that another node acts for it from now on."""
+        """Handles the event that nothing is left of a source, or that another node acts for it from now on."""
         self._end(_key_of(source))
         self._syncer.forget(source["metadata"]["uid"])
 
@@ -99,17 +100,17 @@ class GitSourceController:
         self.queue.cancel(key)
 
     async def _look(self, key: GitSourceName) -> float | None:
-        """Returns when to look again. Errors are not left to the queue, which would log words that may hold credentials."""
+        """Returns when to look again. Errors are not left to the queue, whose log could show credentials."""
         followed, pause_s = self._followed[key], None
         try:
             pause_s = await self._sync(key, followed.backoff)
         except Exception as error:  # noqa: BLE001 - logged; the source is followed on
-            known = foreseen(error)
-            log.warning("GitSource %s/%s: %s: %s", key.namespace, key.name, known.reason, known.message)
+            foreseen_error = foreseen(error)
+            log.warning("GitSource %s/%s: %s: %s", key.namespace, key.name, foreseen_error.reason, foreseen_error.message)
             pause_s = followed.backoff.failed()
         finally:
             if pause_s is None and self._followed.get(key) is followed:
-                del self._followed[key]  # its next event has it followed anew
+                del self._followed[key]  # its next event starts following it again
         return pause_s
 
     async def _sync(self, key: GitSourceName, backoff: Backoff) -> float | None:

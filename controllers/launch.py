@@ -2,8 +2,8 @@
 
     python controllers/launch.py --socket controllers.sock [--everybody api.sock] [--heartbeat FILE]
 
-Its own process, because kopf replaces signal handlers and, when it stops, cancels every task of its event loop. It lives as
-long as its standard input is open: a node that dies, however it dies, closes it. With ``--heartbeat`` the file's time of
+It has its own process, because kopf replaces signal handlers and, when it stops, cancels every task of its event loop. It lives
+as long as its standard input is open: a node that dies, however it dies, closes it. With ``--heartbeat`` the file's time of
 change says when the event loop last turned.
 """
 
@@ -42,8 +42,8 @@ def load_handlers(folder: Path) -> None:
         spec.loader.exec_module(module)
 
 
-def _end(stop: asyncio.Event, why: str) -> None:
-    log.info("%s: ending", why)
+def _end(stop: asyncio.Event, cause: str) -> None:
+    log.info("%s: ending", cause)
     stop.set()
     asyncio.get_running_loop().call_later(EXIT_DEADLINE_S, os._exit, 1)
 
@@ -57,7 +57,7 @@ async def _until_stdin_closes(stop: asyncio.Event) -> None:
 
 
 async def _take_signals(stop: asyncio.Event, ready: asyncio.Event) -> None:
-    """Replaces kopf's signal handlers once it has set them: theirs know no deadline."""
+    """Replaces kopf's signal handlers once it has set them: kopf's own have no deadline."""
     await ready.wait()
     for number in (signal.SIGTERM, signal.SIGINT):
         asyncio.get_running_loop().add_signal_handler(number, _end, stop, f"signal {number}")

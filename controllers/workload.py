@@ -1,9 +1,8 @@
 """The Workload controller makes and removes Instances until they are what their Workload asks for.
 
-What is to be done is decided by :func:`veil.rollout.plan.next_step`; here are only the reasons to look again: an event of a
-Workload, an event of one of its Instances that can change the plan, the moment in which one has been ready for long enough, and
-a sweep over everything now and then, which also finds what no event told (a watch that was cut) and Instances whose
-Workload is gone.
+:func:`veil.rollout.plan.next_step` decides what to do, and this module decides when to ask it: at an event of a Workload, at an
+event of one of its Instances that can change the plan, when an Instance has been ready for long enough, and in a periodic sweep.
+The sweep also finds changes whose events were lost with a watch, and Instances whose Workload is gone.
 
 Status is not written here: the node computes a Workload's status from its Instances.
 """
@@ -30,8 +29,10 @@ log = logging.getLogger(__name__)
 
 SWEEP_S = 10.0
 ORPHAN_GRACE_S = 5.0
-"""An Instance without a Workload goes after so long: a node that has just started may not have read the Workload yet. One
-whose Workload was seen to be deleted goes at once."""
+"""How long an Instance without a Workload stays: a node that has just started may not have read the Workload yet.
+
+If the controller has seen the Workload's deletion, it removes the Instance at once.
+"""
 
 FIRST_SWEEP_S = ORPHAN_GRACE_S + 0.5
 """The first sweep comes when what was found without a Workload at the start has waited long enough."""
@@ -66,7 +67,7 @@ class WorkloadApi(Protocol):
 
 
 class WorkloadController:
-    """Brings each Workload to rest by itself. The key None of ``queue`` is the sweep."""
+    """Reconciles each Workload independently. In ``queue``, the key None stands for the sweep."""
 
     def __init__(
         self, api: WorkloadApi, *, now_s: Callable[[], float] = time.monotonic, wall_s: Callable[[], float] = time.time
@@ -82,7 +83,7 @@ class WorkloadController:
         """The uids of the Instances of each Workload that was steady at its last look. Any reason to look again ends that."""
 
     def workload_changed(self, obj: Obj, *, gone: bool) -> None:
-        """Takes an event of a Workload."""
+        """Handles an event of a Workload."""
         key, metadata = _key_of(obj), metadata_of(obj)
         facts = (metadata.get("uid"), metadata.get("generation"), "deletionTimestamp" in metadata, desired_of(obj))
         if gone:
@@ -93,7 +94,7 @@ class WorkloadController:
             self.queue.add(key)
 
     def instance_changed(self, obj: Obj, *, gone: bool) -> None:
-        """Takes an event of an Instance."""
+        """Handles an event of an Instance."""
         key, uid, observed = _owner_of(obj), obj["metadata"].get("uid"), observed_of(obj)
         stays_steady = not gone and observed.phase != TERMINATING and uid in self._steady.get(key, ())
         if self._is_news("Instance", obj, (uid, observed), gone) and not stays_steady:
@@ -115,8 +116,8 @@ class WorkloadController:
             instances.setdefault(_owner_of(obj), []).append(obj)
         for key in self._missing_s.keys() - (instances.keys() - workloads.keys()):
             del self._missing_s[key]
-        for key, of_key in instances.items():
-            if key not in workloads or next_step(*seen(workloads[key], of_key, self._wall_s())):
+        for key, own_instances in instances.items():
+            if key not in workloads or next_step(*seen(workloads[key], own_instances, self._wall_s())):
                 self.queue.add(key)
 
     async def _look(self, key: WorkloadName | None) -> float | None:
@@ -126,8 +127,8 @@ class WorkloadController:
             return SWEEP_S
         self._steady.pop(key, None)
         workload = await self._api.find(WORKLOADS, key.name, key.namespace)
-        found = await self._api.list(INSTANCES, key.namespace, labels=f"{LABEL_WORKLOAD}={key.name}")
-        instances: list[Obj] = found["items"]
+        instance_list = await self._api.list(INSTANCES, key.namespace, labels=f"{LABEL_WORKLOAD}={key.name}")
+        instances: list[Obj] = instance_list["items"]
         if workload is None:
             await self._orphaned(key, instances)
             return None

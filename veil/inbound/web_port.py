@@ -60,7 +60,9 @@ class _Unknown(NamedTuple):
 
 
 class WebPort:
-    """Call :meth:`watch` before the application's runner is set up, then :meth:`open`.
+    """Accepts and limits the connections of one port.
+
+    Call :meth:`watch` before the application's runner is set up, then :meth:`open`.
 
     ``header_s``: how long a connection's first request may take to begin.
     """

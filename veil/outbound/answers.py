@@ -15,7 +15,7 @@ T = TypeVar("T")
 
 
 class ServerAnswer:
-    """A status, headers and an unread body. Reading raises LimitExceeded past ``max_bytes``, and RequestFailed."""
+    """Holds a status, headers and an unread body. Reading raises LimitExceeded past ``max_bytes``, and RequestFailed."""
 
     def __init__(self, response: aiohttp.ClientResponse) -> None:
         self.status = response.status

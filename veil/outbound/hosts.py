@@ -1,6 +1,6 @@
 """Decides which servers a node may connect to for a GitSource, an image's name or a registry's answer.
 
-The author of a manifest need not be let into the networks of the node that acts on it. A name is resolved once, and the
+The author of a manifest may have no right to reach the networks of the node that acts on it. A name is resolved once, and the
 connection goes to an address that was allowed: asked again, the name's server could give another one.
 """
 
@@ -21,18 +21,18 @@ T = TypeVar("T")
 
 
 class Hosts(msgspec.Struct, frozen=True):
-    """Public servers, and those that are ``listed``: names, ``*.`` and the end of names, addresses and networks, or ``*``.
+    """Admits public servers, and those that are ``listed``: by name, ``*.`` and a domain, address, network, or ``*`` for all.
 
-    With ``private``, servers that are inside as well (:mod:`veil.outbound.inside`). This machine's loopback, link-local
+    With ``private`` it also admits servers that are inside (:mod:`veil.outbound.inside`). This machine's loopback, link-local
     addresses, and what gives a machine its credentials have to be listed in any case.
     """
 
     listed: tuple[str, ...] = ()
     private: bool = False
     setting: str = "VEIL_GIT_HOSTS"
-    """Which the operator extends to allow more."""
+    """The setting that the operator extends to allow more servers. Refusals name it."""
     on: str = "each home node of the namespace"
-    """Where that has to be done."""
+    """The nodes on which the operator has to change that setting."""
 
     def lists(self, server: Server) -> bool:
         """True if the server is listed as it is written, whatever its name resolves to."""
@@ -40,16 +40,16 @@ class Hosts(msgspec.Struct, frozen=True):
 
     def admits(self, server: Server, address: str) -> bool:
         """True if a connection to the server may go to this address."""
-        found = ip_address(address)
-        if any(_fits(entry, server, found) for entry in self.listed):
+        ip = ip_address(address)
+        if any(_fits(entry, server, ip) for entry in self.listed):
             return True
-        return not (is_local(found) if self.private else is_inside(found, this_machine()))
+        return not (is_local(ip) if self.private else is_inside(ip, this_machine()))
 
     def allowed(self, server: Server, answers: Iterable[tuple[str, T]]) -> list[T]:
-        """Of the answers for a name, each with its address, those that may be asked. Raises Forbidden when none is."""
-        found = list(answers)
-        admitted = [answer for address, answer in found if self.admits(server, address)]
-        if found and not admitted:
+        """Returns the answers for a name whose addresses are admitted. Raises Forbidden if there are answers, and none is."""
+        candidates = list(answers)
+        admitted = [answer for address, answer in candidates if self.admits(server, address)]
+        if candidates and not admitted:
             raise Forbidden(
                 f"{server} is not a public server, and the operator of the requesting node has not allowed it",
                 hint=f"set {self.setting}={server} on {self.on}, keeping the hosts already listed there, and restart the node",
@@ -57,12 +57,12 @@ class Hosts(msgspec.Struct, frozen=True):
         return admitted
 
     def addresses_of(self, server: Server, port: int) -> list[str]:
-        """Where to connect to, the best first; blocks. Raises Forbidden, and OSError for a name that is not known."""
+        """Returns the addresses to connect to, the best first. Blocks. Raises Forbidden, and OSError for an unknown name."""
         answers: list[Any] = socket.getaddrinfo(server.host, port, type=socket.SOCK_STREAM)  # noqa: TID251 - this package judges the addresses
         return self.allowed(server, ((answer[4][0], answer[4][0]) for answer in answers))
 
     def check_address(self, server: Server) -> None:
-        """Of a server that is named by its address, for which nothing is resolved. Raises Forbidden."""
+        """Raises Forbidden for a server that is named by an address which is not admitted. No resolver would check that one."""
         if server.address is not None:
             self.allowed(server, [(server.host, None)])
 

@@ -64,24 +64,24 @@ class MachineNetworks(NamedTuple):
 def is_inside(address: IpAddress, machine: MachineNetworks) -> bool:
     """True if a connection from ``machine`` to the address would arrive behind the firewall of its site."""
     return is_private(address) or any(
-        one in machine.addresses or any(one in network and is_lan(network) for network in machine.direct)
-        for one in {address, plain(address)}
+        form in machine.addresses or any(form in network and is_lan(network) for network in machine.direct)
+        for form in {address, plain(address)}
     )
 
 
 def is_private(address: IpAddress) -> bool:
     """True if the address is inside for every machine."""
-    found = plain(address)
-    if isinstance(found, IPv6Address) and found not in _IPV6_INTERNET:
+    plain_address = plain(address)
+    if isinstance(plain_address, IPv6Address) and plain_address not in _IPV6_INTERNET:
         return True
-    return any(found in network for network in (*CLOSED, *DOCUMENTATION, _IPV6_PROTOCOLS))
+    return any(plain_address in network for network in (*CLOSED, *DOCUMENTATION, _IPV6_PROTOCOLS))
 
 
 def is_local(address: IpAddress) -> bool:
     """True for those private addresses that mean the asking machine itself, its link, or its cloud's service for it."""
-    found = plain(address)
-    is_itself = found.is_loopback or found.is_unspecified or found in _THIS_NETWORK
-    return is_itself or found.is_link_local or found.is_multicast or found in _METADATA
+    plain_address = plain(address)
+    is_itself = plain_address.is_loopback or plain_address.is_unspecified or plain_address in _THIS_NETWORK
+    return is_itself or plain_address.is_link_local or plain_address.is_multicast or plain_address in _METADATA
 
 
 def is_lan(direct: IPv4Network | IPv6Network) -> bool:
@@ -106,12 +106,17 @@ def this_machine() -> MachineNetworks:
 
 @lru_cache(maxsize=1)
 def _read(_period: float) -> MachineNetworks:
-    import psutil  # most importers need only the tables, and keep its memory
+    import psutil  # most importers need only the tables, and are spared its memory
 
-    entries = [one for of in psutil.net_if_addrs().values() for one in of if one.family in (socket.AF_INET, socket.AF_INET6)]
+    entries = [
+        entry
+        for interface_entries in psutil.net_if_addrs().values()
+        for entry in interface_entries
+        if entry.family in (socket.AF_INET, socket.AF_INET6)
+    ]
     direct: list[IPv4Network | IPv6Network] = [route.to for route in routes(_table(ROUTES)) if route.direct]
     direct += direct_ipv6_routes(_table(IPV6_ROUTES))
-    return MachineNetworks(frozenset(ip_address(one.address.partition("%")[0]) for one in entries), tuple(direct))
+    return MachineNetworks(frozenset(ip_address(entry.address.partition("%")[0]) for entry in entries), tuple(direct))
 
 
 def _table(path: Path) -> str:

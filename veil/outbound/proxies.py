@@ -6,7 +6,7 @@ from urllib.request import getproxies, proxy_bypass
 
 
 def proxy_for(url: str) -> str | None:
-    """None: ask directly. This machine is always asked so."""
+    """Returns the proxy's URL, or None for a direct connection. This machine is always reached directly."""
     parts = urlsplit(url)
     host = parts.hostname or ""
     if _is_here(host) or proxy_bypass(parts.netloc.rpartition("@")[2]):

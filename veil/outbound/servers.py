@@ -16,7 +16,10 @@ _NAME = re.compile(r"(?:[a-z0-9_-]+\.)*(?![0-9]+\Z|0x[0-9a-f]*\Z)[a-z0-9_-]+")
 
 
 class Server:
-    """An IP address in its usual form, or a DNS name whose last label is no number. Raises Forbidden for any other ``text``."""
+    """Holds an IP address in its usual form, or a DNS name whose last label is no number.
+
+    Raises Forbidden for any other ``text``.
+    """
 
     __slots__ = ("address", "host")
 

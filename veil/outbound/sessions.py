@@ -16,7 +16,7 @@ from veil.outbound.servers import Server
 
 
 class _Resolver(aiohttp.ThreadedResolver):
-    """Knows only the addresses that may be asked."""
+    """Resolves a name to only those addresses that ``hosts`` admits."""
 
     def __init__(self, hosts: Hosts) -> None:
         super().__init__()
@@ -25,21 +25,23 @@ class _Resolver(aiohttp.ThreadedResolver):
     async def resolve(
         self, host: str, port: int = 0, family: socket.AddressFamily = socket.AF_INET
     ) -> list[aiohttp.abc.ResolveResult]:
-        found = await super().resolve(host, port, family)
-        return self._hosts.allowed(Server(host), ((one["host"], one) for one in found))
+        answers = await super().resolve(host, port, family)
+        return self._hosts.allowed(Server(host), ((answer["host"], answer) for answer in answers))
 
 
 class Requests:
-    """Requests to ``hosts`` without following redirects, through the environment's proxy if there is one. Use as ``async with``.
+    """Sends requests to ``hosts``, through the environment's proxy if there is one, and follows no redirects.
 
-    The operator chose the proxy, which resolves names itself: it decides what is reached through it.
+    Use it with ``async with``. The operator chose the proxy, which resolves names itself: it decides what is reached through it.
     """
 
     def __init__(
         self, hosts: Hosts, *, connect_s: float, silence_s: float | None, kept_s: float = 15.0, packed: bool = False
     ) -> None:
-        """``silence_s``: how long a server may send nothing; None if the caller has a deadline. ``kept_s``: how long an idle
-        connection is kept. ``packed``: servers may compress their answers, and bounds count the unpacked bytes.
+        """``silence_s`` is how long a server may send nothing; None if the caller has a deadline.
+
+        ``kept_s`` is how long an idle connection is kept. With ``packed``, servers may compress their answers, and bounds count
+        the unpacked bytes.
         """
         self._hosts = hosts
         self._timeout = aiohttp.ClientTimeout(total=None, sock_connect=connect_s, sock_read=silence_s)
@@ -70,14 +72,21 @@ class Requests:
     ) -> AsyncIterator[ServerAnswer]:
         """Asks ``url`` exactly as it is written. Raises Forbidden for a server that is not admitted, and RequestFailed."""
         try:
-            exactly, proxy = URL(url, encoded=True), proxy_for(url)
-            server = Server(exactly.raw_host or "")
+            exact_url, proxy = URL(url, encoded=True), proxy_for(url)
+            server = Server(exact_url.raw_host or "")
         except ValueError as error:
             raise Forbidden("a server's address is not a URL", hint="check its host and its port") from error
         self._hosts.check_address(server)
         with as_request_failures():
             async with self.__session(by_proxy=proxy is not None).request(
-                method, exactly, headers=headers, params=params, data=data, ssl=trust or True, allow_redirects=False, proxy=proxy
+                method,
+                exact_url,
+                headers=headers,
+                params=params,
+                data=data,
+                ssl=trust or True,
+                allow_redirects=False,
+                proxy=proxy,
             ) as response:
                 yield ServerAnswer(response)
 
