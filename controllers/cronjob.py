@@ -67,8 +67,6 @@ class CronJobController:
         self._since_s: dict[CronJobName, float] = {}
         """Since when this node acts for each CronJob.
 
-        
-
         Runs that were due before then are skipped, unless the CronJob's status or its runs show when the last one was due.
         """
 
@@ -78,7 +76,7 @@ class CronJobController:
         self.queue.add(_key_of(cronjob))
 
     def gone(self, cronjob: Obj) -> None:
-        """Handles the event that another node acts for a CronJob, or that it is deleted, in which case the node deletes its runs."""
+        """Handles the event that another node acts for a CronJob, or that it is deleted: then the node deletes its runs."""
         self._since_s.pop(_key_of(cronjob), None)
         self.queue.cancel(_key_of(cronjob))
 

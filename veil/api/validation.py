@@ -138,9 +138,9 @@ def _check_unhonoured(new: Obj, live: Obj | None, written_at: Callable[[Path], P
 
 
 def granted(new: Obj, admitted: Admitted, live: Obj | None, writer: ObjectWriter) -> tuple[Obj, Admitted, tuple[str, ...]]:
-    """Returns ``new`` without the optional fields (wishes) that the cluster cannot store, and a warning for each.
+    """Returns ``new`` without the placement preferences that the cluster cannot write, and a warning for each.
 
-    The spec of ``new`` is the admitted one.
+    The spec of ``new`` is the admitted one. :mod:`veil.manifest.kubernetes.wishes` says which fields are such preferences.
     """
     rest, paths = without_wishes(new)
     try:

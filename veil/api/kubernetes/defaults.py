@@ -16,7 +16,7 @@ _CONTEXT = "securityContext"
 
 
 def with_defaults(obj: Obj) -> Obj:
-    """Returns a copy of ``obj`` with the defaults of its containers, its ports or its address.
+    """Returns ``obj`` with the defaults of its containers, its ports or its address. The argument is not changed.
 
     That covers a Pod, whatever has a template of pods, a NetworkPolicy's ports, and a Service's ports and address.
     """

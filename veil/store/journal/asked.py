@@ -3,9 +3,9 @@
 A payer has an allowance for each hour, and begins with that of a day. What it does not use adds up for a week, so that a rollout,
 or a dead node's replicas, need not wait.
 
-A new template counts as one replica more: replicas of different sizes reveal twice as much as those of one size (``python -m
-bench.leakage``). A question that repeats one of the last day draws on a second allowance, or a workload that finds no place would
-hold up new ones. It counts once, however many replicas it is about.
+A new template counts as one replica more: replicas of different sizes reveal twice as much as those of one size
+(``python -m bench.leakage``). A question that repeats one of the last day draws on a second allowance, or a workload that finds
+no place would hold up new ones. It counts once, however many replicas it is about.
 
 Where marks are sealed, a question reveals as much as it has marks. Each new replica pays for one, so the follow-up decisions of a
 workload cost nothing more; every mark beyond those counts as a replica.
