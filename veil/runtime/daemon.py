@@ -1,8 +1,8 @@
-"""Runs a private containerd for development clusters and tests: many on a machine, each gone without a trace.
+"""Runs a private containerd for development clusters and tests. A machine can have many, and none leaves a trace.
 
 Everything it needs is below one directory: content, state, socket, runc's state. It runs detached, so that containers and
 daemon outlive the process that started it; starting again on the same directory adopts the running one. ``stop`` removes what is
-outside the directory too: containers, shims and their sockets, mounts, cgroups. The directory itself is its owner's.
+outside the directory too: containers, shims and their sockets, mounts, cgroups. The caller removes the directory itself.
 """
 
 import asyncio
@@ -37,7 +37,7 @@ _POLL_S = 0.01
 _CAP_SYS_ADMIN = 21
 _PROGRAMS = ("containerd", "containerd-shim-runc-v2", "runc")
 _STATES = Path("/run/veil")
-"""The roots of running containers are here: their unprivileged users have to get there, and homes are closed to others."""
+"""The roots of running containers are here: their unprivileged users must reach them, and home directories are closed."""
 _TASKS = "io.containerd.runtime.v2.task"
 _PLUGINS_OFF = (
     "io.containerd.grpc.v1.cri",
@@ -48,7 +48,8 @@ _PLUGINS_OFF = (
     "io.containerd.snapshotter.v1.zfs",
 )
 """These plugins are off, but not the v1 Linux runtime: without it containerd 1.6 kills tasks. The restart monitor would fight
-the agent."""
+the agent.
+"""
 
 
 def available() -> str | None:
@@ -138,9 +139,9 @@ class PrivateContainerd:
 
     def _prepare(self) -> None:
         self.directory.mkdir(parents=True, exist_ok=True, mode=0o711)
-        if not self._state.exists():  # or it is a directory itself, of a release that had it here
+        if not self._state.exists():  # it may also exist as a real directory, which an older release made
             self._state.unlink(missing_ok=True)
-            remove_tree(self.runc_root)  # of containers that nothing knows any more: after a stop, or the machine's restart
+            remove_tree(self.runc_root)  # its containers are gone: after a stop, or the machine's restart
             self._open_state.mkdir(parents=True, exist_ok=True, mode=0o711)
             self._state.symlink_to(self._open_state)
         self.log_file.parent.mkdir(parents=True, exist_ok=True)
@@ -151,7 +152,7 @@ class PrivateContainerd:
         (self.directory / "config.toml").write_text(self._config())
 
     def _config(self) -> str:
-        """containerd 1.6 and 2 both read version 2. JSON's strings and lists of strings are TOML's too."""
+        """Returns ``config.toml`` in version 2, which containerd 1.6 and 2 both read. JSON's strings and lists are valid TOML."""
         settings = {"root": self.directory / "root", "state": self._state.resolve()}
         lines = ["version = 2", *(f"{key} = {_toml(path)}" for key, path in settings.items())]
         lines += ["oom_score = 0", f"disabled_plugins = {json.dumps(_PLUGINS_OFF)}"]
@@ -175,7 +176,7 @@ class PrivateContainerd:
         raise RuntimeUnavailable(f"containerd in {self.directory} did not start", hint=f"see {self.log_file}")
 
     def _stop(self, known_sockets: list[Path]) -> None:
-        """The daemon first, so that it does not act on the deaths of the rest."""
+        """Stops the daemon first, so that it does not react when the other processes die."""
         if (process := self.process) is not None:
             process.send(signal.SIGTERM)
             if not process.wait_gone_sync(STOP_DEADLINE_S):
@@ -197,15 +198,18 @@ class PrivateContainerd:
             path.unlink(missing_ok=True)
 
     def _shims(self) -> list[ProcessId]:
-        found = []
+        shims = []
         for process in psutil.process_iter(["cmdline"]):
             command = process.info["cmdline"] or [""]
             if "containerd-shim" in command[0] and str(self.socket) in command:
-                found.append(identify(process.pid))
-        return [process for process in found if process is not None]
+                shims.append(identify(process.pid))
+        return [process for process in shims if process is not None]
 
     def _shim_sockets(self) -> list[Path]:
-        """Each task has a bundle here, and its shim a socket outside. A bundle that is being removed has a dot in front."""
+        """Returns the sockets of the tasks' shims.
+
+        Each task has a bundle here, and its shim a socket outside. A bundle that is being removed has a dot in front.
+        """
         bundles = (self._state / _TASKS).glob("*/*")
         return [socket_of(self.socket, bundle.parent.name, bundle.name.removeprefix(".")) for bundle in bundles]
 

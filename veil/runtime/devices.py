@@ -1,4 +1,4 @@
-"""Describes devices that a container gets, with the files and hooks of their driver. All of it is the operator's word."""
+"""Describes devices that a container gets, with the files and hooks of their driver. The operator provides all of it."""
 
 import stat
 from dataclasses import dataclass
@@ -8,7 +8,10 @@ NODE_TYPES = {"c": stat.S_IFCHR, "b": stat.S_IFBLK, "p": stat.S_IFIFO}
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DeviceNode:
-    """One node at ``path`` in the container. ``source`` is its path on the machine, and ``type`` one of NODE_TYPES."""
+    """Describes a device node at ``path`` in the container.
+
+    ``source`` is its path on the machine, and ``type`` one of NODE_TYPES.
+    """
 
     path: str
     source: str

@@ -14,13 +14,16 @@ CAPABILITIES = (
     "CAP_SETUID",
     "CAP_SYS_CHROOT",
 )
-"""What common images need to drop from root to their own user; not MKNOD, NET_RAW, SETFCAP, AUDIT_WRITE."""
+"""Common images need these to drop from root to their own user. MKNOD, NET_RAW, SETFCAP and AUDIT_WRITE are left out."""
 
 MAX_HOSTNAME_CHARS = 63
 
 OOM_SCORE = 1000
-"""A container that names no memory has this score. The kernel adds so many thousandths of the machine's memory to what each
-process uses, and ends the one with most: containers before anything that is the machine's own."""
+"""A container that requests no memory has this score.
+
+The kernel adds so many thousandths of the machine's memory to what each process uses, and kills the one with the highest sum. So
+it kills containers before the machine's own processes.
+"""
 
 OOM_SCORE_LEAST = 100
 
@@ -31,8 +34,10 @@ PIDS_DEFAULT = 1024
 """The limit on processes of a container that asks for none: a fork bomb stays in its container."""
 
 UNNAMED_CPU_MILLI = 10
-"""A container that names no CPU weighs as much as one that names this: it has what others leave. Without a weight it would be a
-whole core's."""
+"""A container that requests no CPU weighs as much as one that requests this, so it gets what the others leave.
+
+With no weight set, it would weigh as much as a whole core.
+"""
 
 CPU_PERIOD_US = 100_000
 MIN_CPU_QUOTA_US = 1000
@@ -46,12 +51,12 @@ def cpu_quota_us(cpu_milli: int) -> int:
 
 
 def cpu_shares(cpu_milli: int) -> int:
-    """Returns a container's weight beside others; ``cpu_milli`` is 0 for one that names none."""
+    """Returns a container's weight beside others; ``cpu_milli`` is 0 for one that requests no CPU."""
     return max(MIN_CPU_SHARES, (cpu_milli or UNNAMED_CPU_MILLI) * 1024 // 1000)
 
 
 def oom_score(memory_bytes: int, room_bytes: int = 0) -> int:
-    """Returns a score lowered by the container's memory: one that stays within it is ended after those without any.
+    """Returns the OOM score. A container that stays within its memory is killed after those that request none.
 
     ``room_bytes`` is the memory of its group; 0 for the machine's.
     """

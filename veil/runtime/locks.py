@@ -23,8 +23,8 @@ class ThreadLocks:
 
     def __init__(self) -> None:
         self._locks: weakref.WeakValueDictionary[str, threading.Lock] = weakref.WeakValueDictionary()
-        self._making = threading.Lock()
+        self._guard = threading.Lock()
 
     def __getitem__(self, name: str) -> threading.Lock:
-        with self._making:
+        with self._guard:
             return self._locks.setdefault(name, threading.Lock())

@@ -1,6 +1,6 @@
 """Says what a container runtime must do, whatever drives it.
 
-Knows nothing of Veil: only containers, images, bytes and exit codes.
+This module knows nothing of Veil: only containers, images, bytes and exit codes.
 
 Every driver passes the one conformance suite (``tests/integration/runtime``). Ids are chosen by the caller and unique within
 the driver's own namespace; all operations may be repeated with the same id and then change nothing (idempotent), unless said
@@ -20,7 +20,7 @@ from veil.runtime.images.pull_policy import PullPolicy
 
 
 class ContainerState(StrEnum):
-    """A container's life. ``UNKNOWN`` = the record is there and its process's end was not seen."""
+    """The states of a container. ``UNKNOWN`` means that its record is there, but the end of its process was not seen."""
 
     CREATED = "created"
     RUNNING = "running"
@@ -53,12 +53,12 @@ class PortMapping:
 TERMINATION_LOG = "/dev/termination-log"
 
 BRIDGE = "bridge"
-"""A network that the runtime itself has."""
+"""Names the network that the runtime itself provides."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ContainerSpec:
-    """What to run. ``cpu_milli``/``memory_bytes``/``pids`` of 0 mean no limit."""
+    """Says what to run. ``cpu_milli``/``memory_bytes``/``pids`` of 0 mean no limit."""
 
     id: str
     image: str
@@ -78,7 +78,7 @@ class ContainerSpec:
     ports: Sequence[PortMapping] = ()
     """The runtime publishes these ports, with BRIDGE only."""
     guest: bool = False
-    """True if it is not the machine's owner's, and must not learn what else the machine does."""
+    """True if it belongs to another organisation, and must not learn what else the machine does."""
     host_pid: bool = False
     """True if it sees the machine's processes, and the machine's own figures."""
     host_ipc: bool = False
@@ -91,7 +91,7 @@ class ContainerSpec:
     tty: bool = False
     """True if its program has an input, and a terminal. Both end with the driver."""
     user: str = ""
-    """Whom it runs as, by number: ``uid`` or ``uid:gid``; the image's own user when empty."""
+    """The user that it runs as, by number: ``uid`` or ``uid:gid``; the image's own user when empty."""
     groups: Sequence[int] = ()
     """The container's user is also in these groups."""
     not_root: bool = False
@@ -103,7 +103,7 @@ class ContainerSpec:
     """The directory for what it writes to its root, which the caller counts and removes. Only containerd's overlayfs has it."""
     mounts: Sequence[Mount] = ()
     runtime_class: str = ""
-    """What runs it, by a name that the driver was given; runc, or whatever the driver has, when empty."""
+    """Names one of the driver's runtime classes. Empty means runc, or whatever the driver has."""
     devices: Devices | None = None
     """Devices of the machine that the container may open, with their driver."""
     stdout: Path
@@ -112,14 +112,14 @@ class ContainerSpec:
     labels: Mapping[str, str] = field(default_factory=dict)
     """The runtime stores these and returns them in its list: that is how containers are adopted after a restart."""
     last_words: Path | None = None
-    """A file that it can write as ``last_words_at``, where the driver has mounts."""
+    """The file for its termination message. It is mounted at ``last_words_at``, if the driver has mounts."""
     last_words_at: str = TERMINATION_LOG
     sysctls: Mapping[str, str] = field(default_factory=dict)
     """Settings of the kernel for its own namespaces."""
 
     @property
     def all_mounts(self) -> Sequence[Mount]:
-        if self.last_words is None or any(one.destination in ("/dev", self.last_words_at) for one in self.mounts):
+        if self.last_words is None or any(mount.destination in ("/dev", self.last_words_at) for mount in self.mounts):
             return self.mounts
         return (*self.mounts, Mount(source=self.last_words, destination=self.last_words_at))
 
@@ -140,13 +140,13 @@ class Container:
     image: str = ""
     """The image, as the container's specification named it."""
     manifest: str = ""
-    """The digest of the manifest that the container was made from, whatever the name stands for by now; empty if unknown."""
+    """The digest of the manifest that the container was made from, whatever the name stands for today; empty if unknown."""
     labels: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Image:
-    """One name of an image that is here. ``pulled``: it can be fetched again."""
+    """Holds one name of an image on this machine. ``pulled`` is True if the image can be fetched again."""
 
     name: str
     """The image's full name: registry/repository:tag."""
@@ -165,7 +165,7 @@ class DiskSpace:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Stats:
-    """Usage of one container now."""
+    """Holds what one container uses at the moment."""
 
     cpu_seconds: float
     memory_bytes: int
@@ -174,7 +174,7 @@ class Stats:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ExecResult:
-    """The end of a command run inside a container."""
+    """Holds the result of a command that ran inside a container."""
 
     exit_code: int
     output: bytes
@@ -240,11 +240,11 @@ class Runtime(Protocol):
     """The driver's name is ``containerd``, ``docker``, ``process`` or ``fake``."""
 
     async def start_driver(self) -> None:
-        """Connect; wait until the runtime answers. Called once before anything else."""
+        """Connects, and waits until the runtime answers. It is called once, before anything else."""
         ...
 
     async def close(self) -> None:
-        """Disconnect. Containers go on running."""
+        """Disconnects. Containers go on running."""
         ...
 
     async def version(self) -> str: ...
@@ -252,20 +252,22 @@ class Runtime(Protocol):
     async def pull(
         self, image: str, login: RegistryLogin | None = None, policy: PullPolicy | None = None, *, trusted: bool = True
     ) -> str:
-        """Make ``image`` present; returns its manifest digest (``sha256:…``). ``policy`` says whether the registry is asked
-        for one that is here. What it has now takes the name; containers of the one before go on, also after a stop.
+        """Pulls ``image`` if needed, and returns its manifest digest (``sha256:…``).
 
-        ``login`` is the caller's own and goes before the driver's. An image that was fetched with one is *guarded*: being
-        here is not enough then, the registry has to give it to each caller anew. That it gave it to a ``login`` is
-        remembered for the driver's life.
+        ``policy`` says whether the registry is asked about an image that is here already. The registry's current image then gets
+        the name. Containers of the previous image keep it, also after a stop.
 
-        A caller that is not ``trusted`` has no part in what the machine's operator has alone: its logins, registries in its
-        private networks, and images that came by these (:mod:`veil.runtime.images.registries`).
+        ``login`` is the caller's own, and takes precedence over the driver's. An image that was fetched with one is *guarded*:
+        even if it is here, the registry has to grant it to each caller. The driver remembers such a grant to a ``login`` for as
+        long as it runs.
+
+        A caller that is not ``trusted`` cannot use what is the operator's alone: its logins, the registries in its private
+        networks, and the images that were fetched through these (:mod:`veil.runtime.images.registries`).
         """
         ...
 
     async def import_image(self, name: str, archive: Path) -> str:
-        """Load an OCI image layout tar under ``name``; returns its manifest digest."""
+        """Loads an OCI image layout tar under ``name``, and returns its manifest digest."""
         ...
 
     async def images(self) -> "list[Image]":
@@ -277,7 +279,7 @@ class Runtime(Protocol):
         ...
 
     async def remove_image(self, name: str) -> None:
-        """Forgets an image and frees what nothing else needs, before it returns. Not there = done. Containers of it go on."""
+        """Removes an image, if it is there, and frees what nothing else needs before it returns. Its containers keep running."""
         ...
 
     async def disk(self) -> DiskSpace: ...
@@ -285,7 +287,7 @@ class Runtime(Protocol):
     async def create(self, spec: ContainerSpec) -> Container: ...
 
     async def start(self, id: str) -> Container:
-        """Start a CREATED container, or start an EXITED one anew (a restart in place)."""
+        """Starts a CREATED container, or restarts an EXITED one in place."""
         ...
 
     async def stop(self, id: str, *, grace_s: float = 30.0) -> Container:
@@ -293,7 +295,7 @@ class Runtime(Protocol):
         ...
 
     async def delete(self, id: str) -> None:
-        """Kill if running, then remove every trace (record, snapshot, cgroup). Not there = done."""
+        """Kills the container if it runs, and removes every trace (record, snapshot, cgroup). A missing one is no error."""
         ...
 
     async def exec(
@@ -333,5 +335,5 @@ class Runtime(Protocol):
         ...
 
     async def update(self, id: str, *, cpu_milli: int = 0, memory_bytes: int = 0, pids: int = 0) -> None:
-        """Change limits, now and for later starts; 0 leaves one as it is."""
+        """Changes limits, now and for later starts; 0 leaves one as it is."""
         ...

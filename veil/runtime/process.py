@@ -4,9 +4,10 @@ The image is ignored, the command must be given, limits and network are not enfo
 each container is a detached session that survives the node, its exit code is caught, its logs are appended to files, and any
 later driver object on the same directory adopts it.
 
-One directory for each container: ``spec.json``, then per run ``shim`` and ``main`` (who they are, see ``detached``) and
-``exit``. The shim is a few lines of sh: it runs the command in the foreground, renames the exit code into place and then kills
-what is left of its process group. Main process killed = the shim notes it; shim killed = the end is not seen (UNKNOWN).
+Each container has a directory with ``spec.json``. Each run adds ``shim`` and ``main``, which identify its processes (see
+``detached``), and ``exit``. The shim is a few lines of sh: it runs the command in the foreground, renames the exit code into
+place and then kills what is left of its process group. If the main process is killed, the shim records that. If the shim is
+killed, the end is not seen (UNKNOWN).
 """
 
 import asyncio
@@ -227,7 +228,7 @@ class ProcessRuntime:
             raise NotFound(f"no container {id}", hint="it has just been deleted") from error
 
     async def list(self) -> list[Container]:
-        return await asyncio.to_thread(_scan, self._root)
+        return await asyncio.to_thread(_list_containers, self._root)
 
     async def stats(self, id: str) -> Stats:
         home = self._existing(id)
@@ -237,7 +238,7 @@ class ProcessRuntime:
         return await asyncio.to_thread(_usage, main.pid)
 
     async def written(self, id: str) -> int:
-        """Returns the bytes in the process's own directory, although it writes wherever it may."""
+        """Returns the bytes in the process's own directory, although it can also write elsewhere."""
         return await asyncio.to_thread(tree_bytes, self._existing(id))
 
     async def events(self) -> AsyncIterator[RuntimeEvent]:
@@ -278,7 +279,7 @@ class ProcessRuntime:
         self._publish(RuntimeEvent(kind=EventKind.EXITED, id=id, exit_code=_exit_code(home)))
 
     async def _signal_until_gone(self, home: Path, number: int, timeout_s: float) -> bool:
-        """Signal the main process; True once main process and shim are gone."""
+        """Signals the main process. Returns True if it and the shim are gone within ``timeout_s``."""
         main = read_record(home / "main")
         if main is not None:
             main.send(number)
@@ -291,23 +292,23 @@ class ProcessRuntime:
 
 
 async def _gone(home: Path) -> None:
-    """Wait for the shim, which ends last; if it was killed, for the main process it left behind."""
+    """Waits for the shim, which ends last. If the shim was killed, waits for the main process that it left behind."""
     for name in ("shim", "main"):
         process = read_record(home / name)
         if process is not None:
             await process.wait_gone()
 
 
-def _scan(root: Path) -> list[Container]:
-    found = []
+def _list_containers(root: Path) -> list[Container]:
+    containers = []
     for path in sorted(root.glob("*/spec.json")):
         with contextlib.suppress(FileNotFoundError):  # deleted in this moment
-            found.append(_view(path.parent))
-    return found
+            containers.append(_view(path.parent))
+    return containers
 
 
 def _view(home: Path) -> Container:
-    """What the files and the kernel say now.
+    """Returns the container's state, from its files and from the kernel.
 
     The exit file is looked at after the processes: it appears before the shim goes, so a shim that is gone without one was
     killed.
@@ -385,7 +386,7 @@ def _workdir(home: Path, spec: ContainerSpec) -> Path:
 
 
 def _usage(pid: int) -> Stats:
-    """The main process and all below it."""
+    """Returns what the main process and all its descendants use."""
     cpu_seconds, memory_bytes, pids = 0.0, 0, 0
     try:
         main = psutil.Process(pid)
@@ -402,7 +403,7 @@ def _usage(pid: int) -> Stats:
 
 
 async def _read_bounded(stream: asyncio.StreamReader, max_bytes: int) -> bytes:
-    """Read to the end, keep the first ``max_bytes``: the writer must not block on what nobody wants."""
+    """Keeps the first ``max_bytes``, but reads to the end so that the writer does not block."""
     kept = bytearray()
     while chunk := await stream.read(_CHUNK_BYTES):
         kept += chunk[: max_bytes - len(kept)]

@@ -1,4 +1,4 @@
-"""Reads the signal by which an image wants to be asked to end."""
+"""Reads an image's stop signal, which asks its program to end."""
 
 import re
 import signal
@@ -11,7 +11,7 @@ def stop_signal(text: str) -> int:
     if text.isascii() and text.isdecimal():
         number = int(text)
     else:
-        found = _NAME.fullmatch(text.upper())
-        base = getattr(signal, f"SIG{found[1]}", 0) if found else 0
-        number = int(base) + int(found[2] or 0) if found and base else 0
+        match = _NAME.fullmatch(text.upper())
+        base = getattr(signal, f"SIG{match[1]}", 0) if match else 0
+        number = int(base) + int(match[2] or 0) if match and base else 0
     return number if number in signal.valid_signals() else signal.SIGTERM

@@ -1,8 +1,9 @@
 """Keeps one gRPC channel to one containerd, bound to one of its namespaces.
 
-Every call has a deadline and carries the namespace. gRPC's status codes are turned into the house's errors here and nowhere
-else: away or silent = RuntimeUnavailable, NOT_FOUND = NotFound, ALREADY_EXISTS = AlreadyExists, the rest = ContainerFailed with
-containerd's own words. Reconnecting is the channel's work; its back-off is short because the other end is a local socket.
+Every call has a deadline and carries the namespace. gRPC's status codes are turned into Veil's errors here and nowhere else: an
+absent or silent daemon gives RuntimeUnavailable, NOT_FOUND gives NotFound, ALREADY_EXISTS gives AlreadyExists,
+FAILED_PRECONDITION gives Conflict, and most others give ContainerFailed with containerd's own words. Reconnecting is the
+channel's work; its back-off is short because the other end is a local socket.
 """
 
 import re
@@ -32,7 +33,7 @@ _OPTIONS = (
     ("grpc.max_reconnect_backoff_ms", 1000),
     ("grpc.use_local_subchannel_pool", 1),
 )
-"""They leave out min_reconnect_backoff_ms, which despite its name is the time that a handshake may take."""
+"""The options leave out min_reconnect_backoff_ms, which despite its name is the time that a handshake may take."""
 
 
 _BUNDLE_EXISTS = re.compile(r"mkdir (/\S+/io\.containerd\.runtime\.v2\.task/[^/\s]+/[^/\s]+): file exists$")
@@ -82,7 +83,7 @@ class ContainerdConnection:
             raise translate(error, f"{service}.{name}", self.socket) from error
 
     def open(self, service: str, name: str, request: Any = None, *, deadline_s: float | None, lease: str = "") -> Any:
-        """Returns the raw gRPC call of a streaming method. Its errors are the caller's to ``translate``."""
+        """Returns the raw gRPC call of a streaming method. The caller must ``translate`` its errors."""
         arguments = () if request is None else (request,)
         return self._method(service, name)(*arguments, metadata=self._metadata(lease), timeout=deadline_s)
 
@@ -90,7 +91,7 @@ class ContainerdConnection:
     async def lease(self, *, collects: bool = False) -> AsyncIterator[str]:
         """Yields a lease's id: what is made under it is safe from containerd's garbage collection until the block ends.
 
-        ``collects``: the collection runs then.
+        With ``collects``, the garbage collection runs when the block ends.
         """
         created = await self.call("leases", "Create", **_lease_fields())
         try:
@@ -105,12 +106,14 @@ class ContainerdConnection:
 
     def _method(self, service: str, name: str) -> Any:
         if (service, name) not in self._methods:
-            found = method(service, name)
-            kind = f"{'stream' if found.client_streaming else 'unary'}_{'stream' if found.server_streaming else 'unary'}"
+            definition = method(service, name)
+            kind = (
+                f"{'stream' if definition.client_streaming else 'unary'}_{'stream' if definition.server_streaming else 'unary'}"
+            )
             self._methods[service, name] = getattr(self._channel, kind)(
-                found.path,
-                request_serializer=found.request.SerializeToString,
-                response_deserializer=found.response.FromString,
+                definition.path,
+                request_serializer=definition.request.SerializeToString,
+                response_deserializer=definition.response.FromString,
             )
         return self._methods[service, name]
 
@@ -120,7 +123,7 @@ def unreachable(socket: Path, why: str = "") -> RuntimeUnavailable:
 
 
 def translate(error: grpc.aio.AioRpcError, what: str, socket: Path) -> VeilError:
-    """Returns the house's error for a gRPC one."""
+    """Returns Veil's error for a gRPC one."""
     code, details = error.code(), error.details() or ""
     text = f"containerd {what}: {details}"
     if code in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.CANCELLED):

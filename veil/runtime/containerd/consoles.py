@@ -1,7 +1,7 @@
 """Gives a container's own program an input or a terminal, and lets sessions attach to it.
 
-All output goes to the log files, and sessions read it there, so a slow client holds nothing up. The shim does not append what a
-terminal shows, which the rotation of logs needs. So that passes through a fifo and this process.
+All output goes to the log files, and sessions read it there, so a slow client holds nothing up. The rotation of logs needs
+writers that append, and the shim does not append a terminal's output. So that output passes through a fifo and this process.
 """
 
 import asyncio
@@ -20,7 +20,7 @@ POLL_S = 0.02
 """How often a session looks for output, and tries a full input again."""
 
 COPY_PAUSE_S = 0.005
-"""The pause after each piece of a terminal's output, so that an endless one leaves the node its time."""
+"""The pause after each piece of a terminal's output, so that endless output does not starve the node's other work."""
 
 LAST_OUTPUT_S = 0.2
 """How long the shim gets to copy what a program wrote before its end."""
@@ -51,9 +51,9 @@ class TaskConsole:
         loop.remove_reader(screen)
         loop.call_later(COPY_PAUSE_S, self._watch)
         with suppress(OSError):  # nothing has come, or the disk is full
-            shown = os.read(screen, _PIECE_BYTES)
+            output = os.read(screen, _PIECE_BYTES)
             with self.logs[0].open("ab") as log:
-                log.write(shown)
+                log.write(output)
 
     def close_input(self) -> None:
         if self.input is not None:
@@ -69,7 +69,7 @@ class TaskConsole:
 
 
 def _new_fifo(path: Path) -> int:
-    """Both ends are open, so the shim may come and go."""
+    """Makes a fifo and opens both its ends, so that the shim may come and go."""
     os.mkfifo(path, 0o600)
     return os.open(path, os.O_RDWR | os.O_NONBLOCK | os.O_CLOEXEC)
 
@@ -128,7 +128,7 @@ class AttachedSession:
                 await asyncio.sleep(POLL_S)
 
     async def end_input(self) -> None:
-        """A terminal stays open for the next session."""
+        """Closes the program's input, unless it has a terminal: that stays open for the next session."""
         if not self._console.has_terminal:
             self._console.close_input()
             with suppress(VeilError):

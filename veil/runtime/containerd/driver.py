@@ -1,11 +1,11 @@
-"""Carries each operation of the runtime's port out through containerd's services.
+"""Implements each operation of :mod:`veil.runtime.ports` with containerd's services.
 
 A container is three things there: a record (labels, specification), a snapshot (its writable root) and a task (its processes).
 The record is made first and removed last, so that nothing exists that ``list`` does not show, and every operation can be
-repeated after a death in the middle.
+repeated after a crash in the middle.
 
-Creating a container also makes its task, because that is three quarters of a start: runc has then done all but let the first
-process go. Only the driver that made a task starts it; one that an earlier driver left is made anew.
+Creating a container also makes its task, because that is three quarters of a start: runc has then done everything except run the
+first process. Only the driver that made a task starts it; one that an earlier driver left is made again.
 """
 
 import asyncio
@@ -100,20 +100,20 @@ _RETRY_S = 0.05
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Confinement:
-    """How the driver keeps new containers from the machine, beyond what runc does for each."""
+    """Says how the driver isolates new containers from the machine, beyond what runc does for each."""
 
     groups: bool = False
     """True if guests' containers and the owner's live in two cgroups, which :meth:`ContainerdRuntime.limit` divides."""
     user_namespaces: bool = False
-    """True if each gets a user namespace where this machine can give one."""
+    """True if each container gets a user namespace where this machine can give one."""
     own_profile: bool = False
     """True if the driver loads Veil's AppArmor profile when it starts."""
     own_machines: bool = False
-    """True if each reads its own share as the machine's memory, load and processors."""
+    """True if each container sees its own limits and use as the machine's memory, load and processors."""
     classes: Sequence[RuntimeClass] = ()
-    """What can run a container besides runc."""
+    """The runtime classes besides runc."""
     key: DiskKey | None = None
-    """This key seals their variables and arguments in containerd's records."""
+    """This key seals the containers' variables and arguments in containerd's records."""
 
 
 RUNC_DEFAULTS = Confinement()
@@ -123,7 +123,8 @@ class ContainerdRuntime:
     """Runs the containers of one namespace of one containerd.
 
     ``runc_root`` and ``cgroup_parent`` (an absolute cgroup path) must differ between instances on one machine: runc keeps its
-    state by container id alone. ``registries``: what the operator has set for them. ``image_max_bytes``: of one image, unpacked.
+    state by container id alone. ``registries`` has the operator's settings for image registries. ``image_max_bytes`` limits the
+    unpacked size of one image.
     """
 
     name = "containerd"
@@ -142,13 +143,13 @@ class ContainerdRuntime:
     ) -> None:
         self._image_max_bytes = image_max_bytes
         self.guests_image_bytes: Callable[[], int | None] = lambda: None
-        """Returns how large an image of a caller that is not trusted may be, where that has a limit; the node sets it."""
+        """Returns the size limit for the images of untrusted callers, if there is one. The node sets it."""
         self.home_source: Callable[[ImageReference], ImageSource] | None = None
         """Returns where an image with a scope comes from; the node sets it."""
         self._groups = ContainerGroups(cgroup_parent, apart=confinement.groups)
         self._views = Views(socket, namespace, self._groups) if confinement.own_machines else None
         self._renewing: asyncio.Task[None] | None = None
-        self._classes = {"": PLAIN} | {one.name: one for one in confinement.classes}
+        self._classes = {"": PLAIN} | {runtime_class.name: runtime_class for runtime_class in confinement.classes}
         self._mounts = socket.parent / "veil-mounts" / namespace
         self._launches = Launches(socket.parent / "veil-launches" / namespace, confinement.key)
         self._user_namespaces = confinement.user_namespaces
@@ -160,11 +161,13 @@ class ContainerdRuntime:
         self._runc_root = runc_root
         self._cgroup_parent = cgroup_parent
         self.weight = self._groups.weight
-        """What all containers weigh together; the node sets it."""
+        """The CPU weight of all containers together; the node sets it."""
         self._locks, self._filling = Locks(), asyncio.Lock()
         self._ready: dict[str, tuple[Any, dict[str, int]]] = {}
-        """These containers' tasks were made here and only have to be let go; each has its record, and the inodes of what the task
-        has open: its log files and its network."""
+        """Holds the containers whose tasks this driver has made but not started yet.
+
+        Each has its record, and the inodes of what the task has open: its log files and its network.
+        """
 
     async def start_driver(self) -> None:
         self._connection = ContainerdConnection(self._socket, self._namespace)
@@ -255,11 +258,11 @@ class ContainerdRuntime:
 
     async def start(self, id: str) -> Container:
         async with self._locks[id]:
-            made, opened = self._ready.pop(id, (None, {}))
-            if made is not None and opened == _inodes(opened):  # logs may have been put aside since, a network made anew
+            ready_record, inodes = self._ready.pop(id, (None, {}))
+            if ready_record is not None and inodes == _inodes(inodes):  # the logs or the network may have been replaced
                 try:
-                    return await self._let_go(made)
-                except VeilError as error:  # its shim may have died; what is wrong is found out below
+                    return await self._start_task(ready_record)
+                except VeilError as error:  # its shim may have died; the code below finds the cause
                     if _is_unanswered(error):  # its program may have run and ended, and would run again below
                         raise
             record, task, mounts = await self._look_up(id)
@@ -272,7 +275,7 @@ class ContainerdRuntime:
                 await self._update_record("spec", id=id, spec=record.spec)
             try:
                 await self._create_task(record, mounts)
-                return await self._let_go(record)
+                return await self._start_task(record)
             except RuntimeUnavailable:
                 raise
             except VeilError as error:
@@ -369,20 +372,20 @@ class ContainerdRuntime:
         return missing
 
     async def missing_limits(self) -> dict[str, Sequence[str]]:
-        """Returns the names of the limits that the kernel does not hold, by the id of each running container that lacks one."""
+        """Returns the names of the limits that the kernel does not enforce, by the id of each affected running container."""
         answer, tasks = await asyncio.gather(self._call("containers", "List"), self._tasks.list())
-        running = [one for one in answer.containers if view(one, tasks.get(one.id)).state is ContainerState.RUNNING]
-        found = {}
-        for id in await asyncio.to_thread(lambda: [one.id for one in running if self._missing_limits(one)]):
+        running = [record for record in answer.containers if view(record, tasks.get(record.id)).state is ContainerState.RUNNING]
+        missing_by_id = {}
+        for id in await asyncio.to_thread(lambda: [record.id for record in running if self._missing_limits(record)]):
             async with self._locks[id]:  # it may have been resized or ended meanwhile
                 with contextlib.suppress(NotFound, ContainerFailed):
                     if missing := await asyncio.to_thread(self._missing_limits, await self._get_record(id)):
                         await self._running(id)
-                        found[id] = missing
-        return found
+                        missing_by_id[id] = missing
+        return missing_by_id
 
     def _missing_limits(self, record: Any) -> Sequence[str]:
-        """Another shim than runc's lays out its cgroups in its own way. Blocks."""
+        """Checks only containers of runc's shim, because other shims lay out their cgroups differently. Blocks."""
         return missing_limits(*limits_of(record)) if record.runtime.name == RUNC_SHIM else ()
 
     async def list(self) -> list[Container]:
@@ -391,32 +394,45 @@ class ContainerdRuntime:
         return [self._view(record, tasks.get(record.id)) for record in answer.containers]
 
     def _view(self, record: Any, task: Task | None) -> Container:
-        seen = view(record, task)
-        was_killed = seen.exit_code and has_memory_kills(self._groups.find(seen.id))
-        return replace(seen, out_of_memory=True) if was_killed else seen
+        container = view(record, task)
+        was_killed = container.exit_code and has_memory_kills(self._groups.find(container.id))
+        return replace(container, out_of_memory=True) if was_killed else container
 
     async def _make(self, spec: ContainerSpec) -> Container:
-        runs = self._class_of(spec)
+        runtime_class = self._class_of(spec)
         if spec.memory_bytes:
-            spec = replace(spec, memory_bytes=spec.memory_bytes + runs.overhead_bytes)
+            spec = replace(spec, memory_bytes=spec.memory_bytes + runtime_class.overhead_bytes)
         image = await self._images.get(spec.image)
         user = await self._user(spec, image)
-        spec, may_be_inside = await self._shared.joining(replace(spec, shares_in=None) if runs.own_kernel else spec)
+        spec, may_have_user_namespace = await self._shared.joining(
+            replace(spec, shares_in=None) if runtime_class.own_kernel else spec
+        )
         runtime = runtime_spec(spec, image.config, user, f"{self._groups.group_of(spec)}/{spec.id}", self._groups.room_of(spec))
         runtime = self._shared.add_to(runtime, spec)
         runtime["process"]["rlimits"] += self._rlimits
-        if self._views is not None and not runs.own_kernel and not spec.host_pid:
-            runtime = self._views.add_to(runtime, spec, is_runc=runs.is_runc)
-        if self._user_namespaces and may_be_inside and not runs.own_kernel and await asyncio.to_thread(suits, spec, user):
+        if self._views is not None and not runtime_class.own_kernel and not spec.host_pid:
+            runtime = self._views.add_to(runtime, spec, is_runc=runtime_class.is_runc)
+        if (
+            self._user_namespaces
+            and may_have_user_namespace
+            and not runtime_class.own_kernel
+            and await asyncio.to_thread(suits, spec, user)
+        ):
             runtime = with_user_namespace(runtime, self._mounts / spec.id, spec.devices)
-        empty = ",".join(key for key, value in spec.labels.items() if not value)
-        own = {STDOUT: str(spec.stdout), STDERR: str(spec.stderr), CHAIN: image.chain, MANIFEST: image.digest, EMPTY: empty}
+        empty_labels = ",".join(key for key, value in spec.labels.items() if not value)
+        own_labels = {
+            STDOUT: str(spec.stdout),
+            STDERR: str(spec.stderr),
+            CHAIN: image.chain,
+            MANIFEST: image.digest,
+            EMPTY: empty_labels,
+        }
         record = record_of(
             id=spec.id,
             image=spec.image,
             labels={
                 **spec.labels,
-                **own,
+                **own_labels,
                 CPU_MILLI: str(spec.cpu_milli),
                 STOP_SIGNAL: str(image.config.get("StopSignal") or ""),
                 CLASS: spec.runtime_class,
@@ -427,7 +443,7 @@ class ContainerdRuntime:
             },
             snapshotter=self._snapshotter,
             snapshot_key=spec.id,
-            runtime=runtime_of(runs, self._runc_root),
+            runtime=runtime_of(runtime_class, self._runc_root),
             spec=spec_any(self._launches.sealed(runtime)),
         )
         await self._fill_volumes(spec, image)
@@ -453,8 +469,8 @@ class ContainerdRuntime:
             except OSError as error:
                 raise ContainerFailed(f"the image's files cannot be copied into a volume: {error.strerror or error}") from error
 
-    async def _let_go(self, record: Any) -> Container:
-        """Start a task that is made. The record says so first: what was started must never look as if it had not been."""
+    async def _start_task(self, record: Any) -> Container:
+        """Starts a task that exists. The record is marked first, so that a started container never looks unstarted."""
         try:
             await self._set_labels(record, {STARTED: repr(time.time())})
             cgroup, _ = limits_of(record)
@@ -468,51 +484,55 @@ class ContainerdRuntime:
         return view(record, Task(id=record.id, state=ContainerState.RUNNING, pid=pid, exit_code=0, finished_s=0.0))
 
     async def _limit_cpu(self, record: Any, cgroup: str) -> None:
-        """A record without the label has its quota, if any, in the specification: so did the first releases."""
+        """Applies the CPU limit in the record's label.
+
+        The first releases wrote no such label. Their records have the quota, if any, in the specification.
+        """
         if label := record.labels.get(CPU_MILLI, ""):
             cpu_milli = int(label)
             if not await asyncio.to_thread(limit_cpu, cgroup, cpu_milli):
                 await self._tasks.update(record.id, resources(cpu_milli, 0, 0) or {"cpu": {"shares": cpu_shares(0)}})
 
     async def _look_up(self, id: str) -> tuple[Any, Task | None, Any]:
-        """Record, task and the mounts of the snapshot, which is made if it is not there."""
+        """Returns the container's record, its task and the mounts of its snapshot. Makes the snapshot if it is missing."""
         record, task, mounts = await asyncio.gather(self._get_record(id), self._tasks.get(id), self._snapshots.mounts(id))
         return record, task, mounts if mounts is not None else await self._snapshots.prepare(id, record.labels[CHAIN])
 
     def _class_of(self, spec: ContainerSpec) -> RuntimeClass:
-        found = self._classes.get(spec.runtime_class)
-        if found is None:
+        runtime_class = self._classes.get(spec.runtime_class)
+        if runtime_class is None:
             raise ContainerFailed(
                 f"container {spec.id}: there is no runtime class {spec.runtime_class}", hint="see VEIL_RUNTIMES"
             )
-        if found.own_kernel and spec.devices:
+        if runtime_class.own_kernel and spec.devices:
             raise Conflict(
-                f"the runtime class {found.name} gives containers no GPU and no other device", hint="choose another runtime class"
+                f"the runtime class {runtime_class.name} gives containers no GPU and no other device",
+                hint="choose another runtime class",
             )
-        if found.own_kernel and spec.processes_of:
+        if runtime_class.own_kernel and spec.processes_of:
             raise Conflict(
-                f"containers of the runtime class {found.name} cannot share their processes",
+                f"containers of the runtime class {runtime_class.name} cannot share their processes",
                 hint="leave out shareProcessNamespace and --target",
             )
-        if found.own_kernel and (spec.host_pid or spec.host_ipc):
+        if runtime_class.own_kernel and (spec.host_pid or spec.host_ipc):
             raise Conflict(
-                f"the runtime class {found.name} cannot share the machine's processes or memory",
+                f"the runtime class {runtime_class.name} cannot share the machine's processes or memory",
                 hint="leave out hostPID and hostIPC",
             )
-        return found
+        return runtime_class
 
     def _runs(self, record: Any) -> RuntimeClass:
         return self._classes.get(record.labels.get(CLASS, ""), PLAIN)
 
     async def _user(self, spec: ContainerSpec, image: UnpackedImage) -> User:
         """Returns the user that the specification names, else the image's. Raises ContainerFailed."""
-        found = await self._users.find(spec.user or str(image.config.get("User") or ""), image.chain)
-        if spec.not_root and found.uid == 0:
+        user = await self._users.find(spec.user or str(image.config.get("User") or ""), image.chain)
+        if spec.not_root and user.uid == 0:
             raise ContainerFailed(f"{spec.image} would run as root", hint="set runAsUser, or use an image with a USER")
-        return replace(found, additional_gids=(*found.additional_gids, *spec.groups))
+        return replace(user, additional_gids=(*user.additional_gids, *spec.groups))
 
     async def _end(self, id: str, first_signal: int, grace_s: float) -> None:
-        """Signal the task, kill it after ``grace_s``, return once it has ended."""
+        """Signals the task, kills it after ``grace_s``, and returns once it has ended."""
         for number, patience_s in ((first_signal, grace_s), (signal.SIGKILL, KILL_DEADLINE_S)):
             task = await self._tasks.get(id)
             if task is None or task.state is not ContainerState.RUNNING:
@@ -531,7 +551,7 @@ class ContainerdRuntime:
         raise ContainerFailed(f"container {id} cannot be killed", hint="it hangs in the kernel; look at its processes with ps")
 
     async def _remove_task(self, id: str) -> None:
-        async for attempt in _while_cleaning_up():
+        async for attempt in _retries_during_cleanup():
             with attempt:
                 await self._end(id, signal.SIGKILL, KILL_DEADLINE_S)
                 with contextlib.suppress(NotFound):
@@ -539,7 +559,9 @@ class ContainerdRuntime:
         await asyncio.to_thread(bury, self._socket, self._namespace, id, self._groups.find(id))
 
     async def _create_task(self, record: Any, mounts: Any) -> None:
-        """A task whose shim was killed is not found and yet exists until containerd has cleaned up after it.
+        """Creates the record's task, and removes what an earlier one has left in its way.
+
+        A task whose shim was killed is not found, and yet it exists until containerd has cleaned up after it.
 
         Where containerd was killed, too, it can forget the task's directory, which would be in the way for ever.
         """
@@ -556,9 +578,9 @@ class ContainerdRuntime:
         spec = json.loads(record.spec.value)
         launcher = await asyncio.to_thread(self._launches.prepare, record.id, spec, record.runtime.name)
         files = self._consoles.files(record.id, logs, stdin=bool(record.labels.get(STDIN)), tty=spec["process"]["terminal"])
-        root = await asyncio.to_thread(self._lay, record, spec, mounts, logs)
+        root = await asyncio.to_thread(self._prepare_files, record, spec, mounts, logs)
         try:
-            async for attempt in _while_cleaning_up():
+            async for attempt in _retries_during_cleanup():
                 with attempt, self._groups.starting(spec["linux"]["cgroupsPath"]):
                     pid = await self._tasks.create(
                         record.id, root, files, with_owner(record.runtime, root_outside(spec)), launcher=launcher
@@ -571,9 +593,9 @@ class ContainerdRuntime:
         if self._runs(record).is_gvisor and {"type": "network"} in spec["linux"]["namespaces"]:
             await asyncio.to_thread(set_up_network_of, pid)
 
-    def _lay(self, record: Any, spec: Mapping[str, Any], mounts: Any, logs: Sequence[Path]) -> Sequence[Any]:
+    def _prepare_files(self, record: Any, spec: Mapping[str, Any], mounts: Any, logs: Sequence[Path]) -> Sequence[Any]:
         """Makes the files and mounts that a task needs, and returns the mounts of its root. Blocks."""
-        _touch(record.id, logs)
+        _create_logs(record.id, logs)
         if layer := record.labels.get(LAYER, ""):
             mounts = with_layer_in(Path(layer), mounts)
         if self._views is not None:
@@ -581,7 +603,10 @@ class ContainerdRuntime:
         return stage_mounts(spec, mounts)
 
     async def _delete_task(self, id: str) -> None:
-        """A task that was never started holds its output open, and containerd 2 would wait 10 s for that: it is killed first."""
+        """Deletes a task, and first kills one that was never started.
+
+        Such a task holds its output open, and containerd 2 would wait 10 s for that.
+        """
         if (task := await self._tasks.get(id)) is not None and task.state is ContainerState.CREATED:
             with contextlib.suppress(ContainerFailed, Conflict, NotFound):  # not every runtime can signal such a task
                 await self._kill_task(id)
@@ -619,7 +644,7 @@ class ContainerdRuntime:
         return await self._connection.call(service, name, **fields)
 
 
-def _while_cleaning_up() -> AsyncRetrying:
+def _retries_during_cleanup() -> AsyncRetrying:
     return AsyncRetrying(
         retry=retry_if_exception_type((ShimGone, AlreadyExists, BundleLeft)),
         wait=wait_random(0.02, 0.1),
@@ -641,16 +666,16 @@ def _opened_by(record: Any) -> dict[str, int]:
 
 
 def _inodes(paths: Iterable[str]) -> dict[str, int]:
-    """Which files are there under these names; 0 for none."""
-    found = dict.fromkeys(paths, 0)
-    for path in found:
+    """Returns the inode number of each path; 0 for a missing file."""
+    inodes = dict.fromkeys(paths, 0)
+    for path in inodes:
         with contextlib.suppress(FileNotFoundError):
-            found[path] = os.stat(path).st_ino
-    return found
+            inodes[path] = os.stat(path).st_ino
+    return inodes
 
 
-def _touch(id: str, logs: Sequence[Path]) -> None:
-    """containerd appends to regular files that exist; of a path that does not exist it would make a fifo."""
+def _create_logs(id: str, logs: Sequence[Path]) -> None:
+    """Creates missing log files. containerd appends to a file that exists, but would make a fifo at a missing path."""
     for path in logs:
         try:
             os.close(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o640))

@@ -1,7 +1,7 @@
 """Turns containerd's events into the runtime's, also across containerd's restarts.
 
-Nothing may fall between a subscription and the list that follows it. gRPC does not say when a subscription is in force, so a
-marker event is published until it comes back on the stream: only then is RESYNC given out. A broken stream is opened anew,
+No event may get lost between a subscription and the list that follows it. gRPC does not say when a subscription is in force, so a
+marker event is published until it comes back on the stream: only then is RESYNC yielded. A broken stream is opened again,
 for ever, with a back-off that is short because the other end is a local socket.
 """
 
@@ -53,7 +53,7 @@ async def _subscription(connection: ContainerdConnection) -> AsyncIterator[Runti
         filters=[f'namespace=={connection.namespace},topic~="^/tasks/(start|exit|oom)$"', f'topic=="{marker}"']
     )
     call = connection.open("events", "Subscribe", request, deadline_s=None)
-    marking, in_force = asyncio.create_task(_mark(connection, marker)), False
+    marking, in_force = asyncio.create_task(_publish_markers(connection, marker)), False
     try:
         async for envelope in call:
             if envelope.topic == marker:
@@ -70,7 +70,7 @@ async def _subscription(connection: ContainerdConnection) -> AsyncIterator[Runti
         await cancel_and_wait(marking)
 
 
-async def _mark(connection: ContainerdConnection, topic: str) -> None:
+async def _publish_markers(connection: ContainerdConnection, topic: str) -> None:
     empty = message("google.protobuf.Any")(type_url="containerd.events.TaskPaused")
     while True:
         try:
@@ -81,7 +81,7 @@ async def _mark(connection: ContainerdConnection, topic: str) -> None:
 
 
 def _event(envelope: Any) -> RuntimeEvent | None:
-    """None for what is not about a container: the end of an exec has an id of its own."""
+    """Translates an event. Returns None if it is not about a container, such as the end of an exec, which has its own id."""
     kind, event = _KINDS.get(envelope.topic), unpack(envelope.event)
     if kind is None or event is None:
         return None

@@ -25,7 +25,8 @@ from veil.runtime.ports import ExecResult
 KILL_DEADLINE_S = 10.0
 OUTPUT_DEADLINE_S = 3.0
 """How long a child that outlives the command may hold its output open. containerd 1.6 waits 2 s for it; containerd 2 waits 10 s,
-which would hold up a probe."""
+which would hold up a probe.
+"""
 
 _CHUNK_BYTES = 1 << 16
 
@@ -62,7 +63,7 @@ async def _wait(tasks: Tasks, id: str, exec_id: str, command: Sequence[str], tim
 
 
 class _Output:
-    """Keeps the first bytes and drops the rest: the writer must not block on what nobody wants."""
+    """Keeps the first bytes and drops the rest, so that the writer never blocks."""
 
     def __init__(self, path: Path, fd: int, max_bytes: int) -> None:
         self.path = path
@@ -71,7 +72,7 @@ class _Output:
         self._max_bytes = max_bytes
 
     def read(self) -> None:
-        """Take all that is in the fifo now."""
+        """Reads all that is in the fifo now."""
         with contextlib.suppress(BlockingIOError):
             while data := os.read(self._fd, _CHUNK_BYTES):
                 self.kept += data[: self._max_bytes - len(self.kept)]
@@ -79,7 +80,7 @@ class _Output:
 
 @contextmanager
 def _fifo(max_bytes: int) -> Iterator[_Output]:
-    """A fifo that the running event loop empties."""
+    """Makes a fifo that the running event loop keeps empty, and yields the output that it collects."""
     directory = Path(tempfile.mkdtemp(prefix="exec-"))
     path = directory / "output"
     loop = asyncio.get_running_loop()

@@ -1,8 +1,8 @@
 """Keeps a container's variables and arguments, which can hold Secrets, out of containerd's files.
 
 containerd writes a container's record into ``meta.db``, and copies its specification into the task's bundle. So the record has
-both only sealed, and the whole specification lies in memory. A task names a launcher as its shim (``runtime_path``, since
-containerd 1.6), which links the bundle to that specification and then becomes the real shim.
+the variables and arguments only sealed, and the complete specification is kept in memory. A task names a launcher as its shim
+(``runtime_path``, since containerd 1.6), which links the bundle to that specification and then becomes the real shim.
 """
 
 import base64
@@ -32,7 +32,10 @@ exec "$shim" "$@"
 """
 
 _UNLINK = '[ -L config.json ] && rm config.json && umask 022 && cat "$0" >config.json'
-"""A driver's hooks read the bundle as the container's root, who cannot follow the link. They get the sealed specification."""
+"""This script replaces the bundle's link with the sealed specification.
+
+The hooks of a device's driver read the bundle as the container's root, which cannot follow the link.
+"""
 
 
 class Launches:
@@ -54,7 +57,7 @@ class Launches:
         return {**spec, "process": process, "annotations": annotations}
 
     def prepare(self, id: str, spec: Mapping[str, Any], shim: str) -> str:
-        """Opens a record's specification for a new task, and returns its launcher; empty if it needs none.
+        """Unseals a record's specification for a new task, and returns its launcher; empty if it needs none.
 
         Raises ContainerFailed, ConfigInvalid.
         """
@@ -88,7 +91,10 @@ class Launches:
         return {"hooks": hooks | {"createRuntime": [first, *hooks.get("createRuntime", ())]}}
 
     def process_of(self, id: str, spec: Mapping[str, Any]) -> dict[str, Any]:
-        """Returns the whole process of a container that runs. It needs no key. Raises ContainerFailed."""
+        """Returns the ``process`` of a running container, with its variables and arguments.
+
+        It needs no key. Raises ContainerFailed.
+        """
         if _SEALED in spec.get("annotations", {}):
             try:
                 spec = json.loads((self._specs / id).read_bytes())
@@ -101,7 +107,7 @@ class Launches:
             (self._specs / name).unlink(missing_ok=True)
 
     def close(self) -> None:
-        """Unmounts the directory if no container is left. A driver without the key leaves that to the node's."""
+        """Unmounts the directory if no container is left. A driver without the key leaves that to the node's driver."""
         with self._lock:
             if self._key is not None and self._specs.exists() and not any(self._specs.iterdir()):
                 unmount(self._home)

@@ -1,6 +1,6 @@
 """Makes and reads the record that containerd has of a container, together with the container's task.
 
-It also carries what containerd does not remember: where the logs go, when the task was started, how much CPU it may have.
+The record also carries what containerd does not remember: where the logs go, when the task was started, how much CPU it may have.
 """
 
 import json
@@ -19,7 +19,8 @@ STARTED, STDOUT, STDERR, CHAIN, MANIFEST, EMPTY, CPU_MILLI, STOP_SIGNAL, CLASS =
     _OWN + name for name in ("started", "stdout", "stderr", "chain", "manifest", "empty", "cpu-milli", "stop-signal", "class")
 )
 """These labels on the record are the driver's own; its list leaves them out. ``EMPTY`` names the labels without a value:
-containerd drops those."""
+containerd drops those.
+"""
 
 LAYER = _OWN + "layer"
 """This label names the directory of a writable layer that is not in the container's snapshot."""
@@ -49,16 +50,16 @@ def runc_options(**fields: Any) -> Any:
 
 
 def with_owner(runtime: Any, owner: int) -> Any:
-    """Returns the options for a task of a record with ``runtime``, whose output belongs to ``owner``; None where no shim is told.
+    """Returns the shim's options for a task whose output belongs to ``owner``; None unless ``runtime`` names runc's shim.
 
-    runc makes no keyring: the kernel gives a user who is not root 200, and counts those of the last minutes. Containers cannot
-    use any (:mod:`veil.runtime.containerd.isolation.seccomp`).
+    runc makes no keyring: the kernel allows a user other than root only 200, and still counts those of the last minutes.
+    Containers cannot use any (:mod:`veil.runtime.containerd.isolation.seccomp`).
     """
     if runtime.name != RUNC_SHIM:
         return None
-    found = message(_RUNC_OPTIONS).FromString(runtime.options.value)
-    kept = {"root": found.root, "binary_name": found.binary_name}
-    return runc_options(**kept, io_uid=owner, io_gid=owner, no_new_keyring=int(not found.binary_name))
+    options = message(_RUNC_OPTIONS).FromString(runtime.options.value)
+    kept = {"root": options.root, "binary_name": options.binary_name}
+    return runc_options(**kept, io_uid=owner, io_gid=owner, no_new_keyring=int(not options.binary_name))
 
 
 def view(record: Any, task: Task | None) -> Container:
@@ -67,14 +68,14 @@ def view(record: Any, task: Task | None) -> Container:
     state = task.state if task is not None else ContainerState.UNKNOWN if started else ContainerState.CREATED
     if state is ContainerState.EXITED and not started:  # its task was killed before anything of the image ran
         state = ContainerState.CREATED
-    ended = task if task is not None and state is ContainerState.EXITED else None
+    ended_task = task if task is not None and state is ContainerState.EXITED else None
     return Container(
         id=record.id,
         state=state,
         pid=task.pid if task is not None and state is ContainerState.RUNNING else 0,
-        exit_code=ended.exit_code if ended is not None else None,
+        exit_code=ended_task.exit_code if ended_task is not None else None,
         started_s=float(started or 0),
-        finished_s=ended.finished_s if ended is not None else 0.0,
+        finished_s=ended_task.finished_s if ended_task is not None else 0.0,
         image=record.image,
         manifest=record.labels.get(MANIFEST, ""),
         labels=_labels(record.labels),

@@ -1,4 +1,7 @@
-"""Removes what outlives the containers of a namespace: its images, its answerers, and its files beside containerd's socket."""
+"""Removes what outlives the containers of a namespace: its images, its answerers, and its files beside containerd's socket.
+
+An answerer is the process that serves containers their own /proc files (:mod:`veil.runtime.containerd.isolation.answerer`).
+"""
 
 from contextlib import suppress
 from pathlib import Path
@@ -39,7 +42,7 @@ def remove_folders(socket: Path, namespace: str, cgroup_parent: str) -> None:
     Views(socket, namespace, ContainerGroups(cgroup_parent, apart=True)).end_answers()
     for folder in folders_of(socket, namespace):
         unmount_below(folder)
-        if not mounts_below(folder):  # one may lead to a volume's data
+        if not mounts_below(folder):  # a mount that is left may lead to a volume's data
             remove_tree(folder)
         with suppress(OSError):  # it has other namespaces
             folder.parent.rmdir()

@@ -48,10 +48,10 @@ class ContainerdSession:
         for stream, name in names.items():
             await self._open_output(stream, self._directory / name)
         await self._open_input(self._directory / "stdin")
-        asked = {**process, "args": list(command), "terminal": self._tty}
+        exec_process = {**process, "args": list(command), "terminal": self._tty}
         stderr = None if self._tty else self._directory / "stderr"
         await self._tasks.add_process(
-            self._id, self._exec_id, asked, self._directory / "stdout", stderr, self._directory / "stdin"
+            self._id, self._exec_id, exec_process, self._directory / "stdout", stderr, self._directory / "stdin"
         )
         try:
             await self._tasks.start(self._id, self._exec_id)
@@ -76,7 +76,7 @@ class ContainerdSession:
 
     async def _open_input(self, path: Path) -> None:
         os.mkfifo(path, 0o600)
-        keeper = os.open(path, os.O_RDONLY | _NONBLOCKING)  # without a reader it could not be opened
+        keeper = os.open(path, os.O_RDONLY | _NONBLOCKING)  # a fifo without a reader cannot be opened for writing
         writing = os.open(path, os.O_WRONLY | _NONBLOCKING)
         loop = asyncio.get_running_loop()
         transport, protocol = await loop.connect_write_pipe(

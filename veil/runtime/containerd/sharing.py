@@ -1,7 +1,8 @@
-"""Lets containers share what those of a Pod do: /dev/shm, IPC, and perhaps their processes.
+"""Lets containers share what the containers of a Pod share: /dev/shm, IPC, and perhaps their processes.
 
-A container in a user namespace can use only namespaces that belong to that one. So the IPC namespace gets the owner of the
-containers' network. A specification names a running container's namespaces by a link, because its pid changes.
+A container in a user namespace can use only namespaces that this user namespace owns. So the IPC namespace is made in the user
+namespace that owns the containers' network. A specification names a running container's namespaces by a link, because its pid
+changes.
 """
 
 import asyncio
@@ -65,7 +66,7 @@ class SharedNamespaces:
 
     @asynccontextmanager
     async def creating(self, record: Any) -> AsyncIterator[None]:
-        """Provides what the record's task shares, for the block that makes it. Raises ContainerFailed, OSError.
+        """Sets up what the record's task shares, while the block creates the task. Raises ContainerFailed, OSError.
 
         runc's first process has the machine's mounts and /proc until it is covered, and all in its process namespace could
         read them. So a guest's containers there are frozen meanwhile.

@@ -25,10 +25,11 @@ def socket_of(daemon_socket: Path, namespace: str, id: str) -> Path:
 
 
 def bury(daemon_socket: Path, namespace: str, id: str, cgroup: str) -> None:
-    """Make sure that nothing is left of a container whose task containerd does not know any more. Blocks.
+    """Kills and removes what is left of a container whose task containerd does not know. Blocks.
 
-    A shim that ends as it should removes its socket. One that is still there was killed, or containerd was while it made or
-    removed the task, and then nobody ever tells the shim to end. What it ran is in its ``cgroup``.
+    A shim that ends as it should removes its socket. If the socket is still there, either the shim was killed, or containerd was
+    killed while it made or removed the task. In the second case nothing ever tells the shim to end. What it ran is in its
+    ``cgroup``.
     """
     socket = socket_of(daemon_socket, namespace, id)
     if not socket.exists():
@@ -46,7 +47,7 @@ def bury(daemon_socket: Path, namespace: str, id: str, cgroup: str) -> None:
 
 
 def remove_bundle(bundle: Path, namespace: str, id: str) -> None:
-    """Remove the directory of a task that containerd does not know, with its mounts; nothing that is not one. Blocks."""
+    """Removes the directory of a task that containerd does not know, with its mounts. Ignores any other directory. Blocks."""
     if (bundle.parent.name, bundle.name) != (namespace, id):
         return
     log.warning("containerd has lost %s of container %s: removing it", bundle, id)
@@ -64,12 +65,12 @@ async def known_sockets(daemon_socket: Path) -> list[Path]:
         names = [entry.name for entry in (await root.call("namespaces", "List")).namespaces]
     finally:
         await root.close()
-    found = []
+    sockets = []
     for name in names:
         connection = ContainerdConnection(daemon_socket, name)
         try:
             containers = (await connection.call("containers", "List")).containers
         finally:
             await connection.close()
-        found += [socket_of(daemon_socket, name, container.id) for container in containers]
-    return found
+        sockets += [socket_of(daemon_socket, name, container.id) for container in containers]
+    return sockets

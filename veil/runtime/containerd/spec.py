@@ -1,8 +1,7 @@
 """Writes a container's OCI runtime specification: isolated as far as namespaces, capabilities, seccomp and cgroups go.
 
-Pure. Limits are only lowered, and the score of the kernel's memory killer is only raised: the
-opposite needs CAP_SYS_RESOURCE, which sandboxes often lack. What changes where root in a container is nobody on the machine is in
-:mod:`veil.runtime.containerd.isolation.user_namespace`.
+Pure. Limits are only lowered, and the score of the kernel's memory killer is only raised: the opposite needs CAP_SYS_RESOURCE,
+which sandboxes often lack. :mod:`veil.runtime.containerd.isolation.user_namespace` makes the changes for a user namespace.
 Source: OCI runtime specification 1.0.2.
 """
 
@@ -49,12 +48,12 @@ _FIGURES = ("interrupts", "pressure")
 _READ_ONLY = ("bus", "fs", "irq", "sys", "sysrq-trigger")
 _DEFAULT_PATH = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _THREADS = "OMP_NUM_THREADS"
-"""What `nproc` and libraries for computing go by before they count the machine's processors."""
+"""`nproc` and numerical libraries read this variable before they count the machine's processors."""
 _DEVICES = ((1, 3), (1, 5), (1, 7), (1, 8), (1, 9), (5, 0), (5, 1), (5, 2))
-"""null, zero, full, random, urandom, tty, console, ptmx."""
+"""These are null, zero, full, random, urandom, tty, console, ptmx."""
 _PTY_MAJOR = 136
 _INODE_BYTES = 1024
-"""About what an empty file in memory costs its container."""
+"""About how much memory an empty file in a tmpfs costs its container."""
 
 _OWN_MOUNTS = ("/", "/dev", "/proc", "/run", "/sys")
 
@@ -82,7 +81,7 @@ def runtime_spec(
     namespaces = [{"type": kind} for kind in ("pid", "ipc", "mount", "uts", "cgroup") if not shared.get(kind)] + _network(spec)
     masked = [name for name in _MASKED if not (spec.host_pid and name in _FIGURES)]
     mounts = [
-        *(_MACHINES_SHM if spec.host_ipc and one["destination"] == SHM else one for one in _MOUNTS),
+        *(_MACHINES_SHM if spec.host_ipc and mount["destination"] == SHM else mount for mount in _MOUNTS),
         *((_RUN,) if spec.read_only_root else ()),
         *(NAME_FILES if host else ()),
         *_image_volumes(image, spec, user.uid, user.gid),
@@ -114,7 +113,7 @@ def runtime_spec(
 
 
 def _sized(tmpfs: Mapping[str, Any], memory_bytes: int) -> dict[str, Any]:
-    """Gives a tmpfs a size and a number of files, for which the kernel would take half of the machine's memory."""
+    """Gives a tmpfs a size and a limit on files. The kernel would derive both from half of the machine's memory."""
     options = [*tmpfs["options"], f"nr_inodes={memory_bytes // _INODE_BYTES}"]
     has_size = any(option.startswith("size=") for option in options)
     return {**tmpfs, "options": options if has_size else [*options, f"size={memory_bytes}"]}
@@ -164,7 +163,7 @@ def _process(spec: ContainerSpec, image: Mapping[str, Any], user: User, room: Cg
 
 
 def _threads(cpu_milli: int) -> list[str]:
-    """Nothing for a container that may keep all processors busy."""
+    """Returns the variable with the number of threads; nothing for a container that may keep all processors busy."""
     count = processors(cpu_milli)
     return [f"{_THREADS}={count}"] if count < processors(0) else []
 
@@ -211,7 +210,7 @@ _MOUNTS = (
 """Java, Node and others read their own limits below /sys/fs/cgroup."""
 _MACHINES_SHM = _mount(SHM, "bind", SHM, "rbind", "rprivate", "nosuid", "noexec", "nodev")
 _RUN = _mount("/run", "tmpfs", "tmpfs", "nosuid", "strictatime", "mode=755", "size=65536k")
-"""Only where the root cannot be written: what an image has in /run is its programs' own."""
+"""This is mounted only if the root is read-only, because it hides what the image has in /run."""
 NAME_FILES = tuple(_mount(path, "bind", path, "rbind", "ro") for path in ("/etc/resolv.conf", "/etc/hosts"))
 """With the host's network a container resolves names as the host does."""
 
@@ -221,16 +220,16 @@ def _image_volumes(image: Mapping[str, Any], spec: ContainerSpec, uid: int, gid:
 
     A writable root needs none, because what is written there goes with the container. Nor does a path below another mount.
 
-    runc copies what is in a directory, not whose it is. So it is the process's own, and open to all as /tmp is: some programs
-    begin as root and go on as another user.
+    runc copies a directory's content, but not its owner. So the mount belongs to the process's user, and is open to all as /tmp
+    is: some programs begin as root and go on as another user.
     """
     if not spec.read_only_root:
         return []
     taken = set(map(PurePosixPath, (*_OWN_MOUNTS, *(mount.destination for mount in spec.mounts))))
-    found: list[dict[str, Any]] = []
+    mounts: list[dict[str, Any]] = []
     for path in sorted(PurePosixPath(posixpath.normpath(f"/{path.lstrip('/')}")) for path in image.get("Volumes") or ()):
         if taken.isdisjoint((path, *path.parents[:-1])):
             taken.add(path)
             options = ["nosuid", "nodev", "tmpcopyup", "mode=1777", f"uid={uid}", f"gid={gid}"]
-            found.append({"destination": str(path), "type": "tmpfs", "source": "tmpfs", "options": options})
-    return found
+            mounts.append({"destination": str(path), "type": "tmpfs", "source": "tmpfs", "options": options})
+    return mounts

@@ -1,6 +1,6 @@
 """Wraps containerd's tasks, the running side of its containers.
 
-One method a job; what they mean together is the driver's business.
+Each method makes one call, and the driver combines them.
 """
 
 import json
@@ -27,7 +27,7 @@ _STATES = {
     _PAUSED: ContainerState.RUNNING,
     5: ContainerState.RUNNING,
 }
-"""containerd.v1.types.Status; PAUSED and PAUSING are running: their process is there."""
+"""Maps containerd.v1.types.Status. PAUSED and PAUSING count as running, because their process is there."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,11 +66,11 @@ class Tasks:
         return {process.id: _task(process) for process in (await self._call("List")).tasks}
 
     async def create(self, id: str, mounts: Any, files: TaskFiles, options: Any, *, launcher: str = "") -> int:
-        """Make the container's process, not yet started, and give its pid; plain paths of existing files are appended to.
+        """Creates the container's process without starting it, and returns its pid. Output is appended to files that exist.
 
-        ``options`` are its shim's; None for what its record says. containerd starts a ``launcher`` in the shim's place.
+        ``options`` go to its shim; with None, those of its record apply. containerd starts a ``launcher`` in the shim's place.
         """
-        made = await self._call(
+        response = await self._call(
             "Create",
             deadline_s=START_DEADLINE_S,
             container_id=id,
@@ -82,7 +82,7 @@ class Tasks:
             options=options,
             runtime_path=launcher,
         )
-        return int(made.pid)
+        return int(response.pid)
 
     async def start(self, id: str, exec_id: str = "") -> int:
         return int((await self._call("Start", deadline_s=START_DEADLINE_S, container_id=id, exec_id=exec_id)).pid)
@@ -102,7 +102,7 @@ class Tasks:
         return int((await self._call("Wait", deadline_s=timeout_s + WAIT_MARGIN_S, container_id=id, exec_id=exec_id)).exit_status)
 
     async def delete(self, id: str) -> None:
-        """Remove an ended task. Raises NotFound, Conflict when it still runs."""
+        """Removes an ended task. Raises NotFound, Conflict when it still runs."""
         await self._call("Delete", deadline_s=START_DEADLINE_S, container_id=id)
 
     async def add_process(
@@ -114,7 +114,7 @@ class Tasks:
         stderr: Path | None,
         stdin: Path | None = None,
     ) -> None:
-        """Adds an exec, not yet started. ``stderr`` None: it has a terminal, which has one output."""
+        """Adds an exec, not yet started. Without ``stderr`` it gets a terminal, which has only one output."""
         paths = {"stdin": stdin, "stdout": stdout, "stderr": stderr}
         await self._call(
             "Exec",
@@ -134,7 +134,7 @@ class Tasks:
         await self._call("CloseIO", container_id=id, exec_id=exec_id, stdin=True)
 
     async def delete_process(self, id: str, exec_id: str, *, deadline_s: float = CALL_DEADLINE_S) -> None:
-        """Remove an ended exec; its output has been written when this returns. At the deadline the shim stops waiting for it."""
+        """Removes an ended exec; its output has been written when this returns. At the deadline the shim stops waiting for it."""
         await self._call("DeleteProcess", deadline_s=deadline_s, container_id=id, exec_id=exec_id)
 
     async def update(self, id: str, resources: dict[str, Any]) -> None:
@@ -142,10 +142,10 @@ class Tasks:
 
     async def stats(self, id: str) -> Stats:
         metrics = (await self._call("Metrics", filters=[f"id=={id}"])).metrics
-        found = unpack(metrics[0].data) if metrics else None
-        if found is None:
+        usage = unpack(metrics[0].data) if metrics else None
+        if usage is None:
             raise ContainerFailed(f"containerd has no metrics of container {id}", hint="it may have just ended")
-        return _stats(found)
+        return _stats(usage)
 
     async def _call(self, name: str, /, *, deadline_s: float = CALL_DEADLINE_S, **fields: Any) -> Any:
         return await self._connection.call("tasks", name, deadline_s=deadline_s, **fields)
@@ -172,7 +172,7 @@ def _task(process: Any) -> Task:
 
 
 def _stats(metrics: Any) -> Stats:
-    """cgroup v1 or v2 metrics. Memory is the working set: page cache that can be dropped at once is not counted."""
+    """Reads metrics of cgroup v1 or v2. Memory is the working set, without the page cache that can be dropped at once."""
     if metrics.DESCRIPTOR.full_name.endswith("v1.Metrics"):
         cpu_seconds = metrics.cpu.usage.total / 1e9
         used, idle = metrics.memory.usage.usage, metrics.memory.total_inactive_file

@@ -1,8 +1,8 @@
 """Resolves an image's ``user[:group]``, by number or by a name in the image's own passwd and group files.
 
-The files are looked for in the layers of the image's snapshot, top first, without mounting anything. They are the image's,
-so they may lie: a symbolic link leads to another path of the image, never out of it, and reading is bounded.
-Source: the OCI image specification's ``User``: without a group, the user's own and its further groups apply.
+The files are looked for in the layers of the image's snapshot, top first, without mounting anything. They come from the image and
+are not trusted: a symbolic link leads to another path of the image, never out of it, and reading is bounded. Source: the OCI
+image specification's ``User``: without a group, the user's own and its further groups apply.
 """
 
 import asyncio
@@ -28,7 +28,7 @@ USER_KEPT_S = 60.0
 
 
 class ImageUsers:
-    """Finds users in images. Replicas that start together share one look: a chain id names the content of all layers."""
+    """Finds users in images. Replicas that start together share one lookup: a chain id names the content of all layers."""
 
     def __init__(self, connection: ContainerdConnection, snapshots: Snapshots) -> None:
         self._connection = connection
@@ -40,18 +40,18 @@ class ImageUsers:
         """Returns the ids of ``user`` in the image whose layers are ``chain``. Raises ContainerFailed."""
         if not needs_files(user):
             return resolve_user(user, ())
-        question = f"{chain} {user}"
-        async with self._locks[question]:
+        cache_key = f"{chain} {user}"
+        async with self._locks[cache_key]:
             now_s = asyncio.get_running_loop().time()
-            self._found = {one: kept for one, kept in self._found.items() if now_s - kept[0] < USER_KEPT_S}
-            if question in self._found:
-                return self._found[question][1]
-            found = await self._look_into(chain, user)
-            self._found[question] = now_s, found
-            return found
+            self._found = {key: entry for key, entry in self._found.items() if now_s - entry[0] < USER_KEPT_S}
+            if cache_key in self._found:
+                return self._found[cache_key][1]
+            resolved_user = await self._resolve_in_image(chain, user)
+            self._found[cache_key] = now_s, resolved_user
+            return resolved_user
 
-    async def _look_into(self, chain: str, user: str) -> User:
-        """The lease keeps containerd from collecting the snapshot while it is read."""
+    async def _resolve_in_image(self, chain: str, user: str) -> User:
+        """Resolves ``user`` in a temporary snapshot. The lease keeps containerd from collecting the snapshot while it is read."""
         async with self._connection.lease() as lease:
             key = f"user {lease}"
             mounts = await self._snapshots.prepare(key, chain, lease=lease)
@@ -62,7 +62,7 @@ class ImageUsers:
 
 
 def needs_files(user: str) -> bool:
-    """True if resolving takes a look into the image: numbers of both user and group say all."""
+    """True if resolving ``user`` needs the image's files. It does not if it is empty, or has both user and group as numbers."""
     return bool(user) and not (":" in user and all(part.isdecimal() for part in user.split(":")))
 
 
@@ -90,15 +90,15 @@ def resolve_user(user: str, roots: Sequence[Path]) -> User:
     uid, gid = (int(name), 0) if entry is None else (int(entry[2]), int(entry[3]))
     groups = _read(roots, "group") if needs_files(user) else []
     if group:
-        gid = int(group) if group.isdecimal() else _group(groups, group)
+        gid = int(group) if group.isdecimal() else _group_id(groups, group)
     if not 0 <= uid <= MAX_ID or not 0 <= gid <= MAX_ID:
         raise ContainerFailed(f"the image's user {user!r} is out of range", hint=f"ids go from 0 to {MAX_ID}")
-    called = entry[0] if entry is not None else name
-    extra = () if group else tuple(int(line[2]) for line in groups if len(line) > 3 and called in line[3].split(","))
-    return User(uid, gid, extra)
+    user_name = entry[0] if entry is not None else name
+    additional_gids = () if group else tuple(int(line[2]) for line in groups if len(line) > 3 and user_name in line[3].split(","))
+    return User(uid, gid, additional_gids)
 
 
-def _group(groups: list[list[str]], name: str) -> int:
+def _group_id(groups: list[list[str]], name: str) -> int:
     entry = _find(groups, name)
     if entry is None:
         raise ContainerFailed(f"the image's group {name!r} is not in its group file", hint="use a numeric group in the image")
@@ -110,7 +110,7 @@ def _find(lines: list[list[str]], name: str) -> list[str] | None:
 
 
 def _read(roots: Sequence[Path], name: str) -> list[list[str]]:
-    """The lines of ``/etc/<name>`` that are whole, split at the colons."""
+    """Returns the well-formed lines of ``/etc/<name>``, split at the colons."""
     lines = [line.split(":") for line in _content(roots, PurePosixPath("/etc", name)).splitlines()]
     numeric = 4 if name == "passwd" else 3
     return [line for line in lines if len(line) >= numeric and all(part.isdecimal() for part in line[2:numeric])]
@@ -119,15 +119,15 @@ def _read(roots: Sequence[Path], name: str) -> list[list[str]]:
 def _content(roots: Sequence[Path], path: PurePosixPath) -> str:
     """Returns the content of a regular file of the image; empty when there is none."""
     for _ in range(MAX_LINKS):
-        found = next((found for root in roots if (found := _look(root, path)) is not None), "")
-        if isinstance(found, str):
-            return found
-        path = found
+        entry = next((entry for root in roots if (entry := _look(root, path)) is not None), "")
+        if isinstance(entry, str):
+            return entry
+        path = entry
     return ""
 
 
 def _look(root: Path, path: PurePosixPath) -> str | PurePosixPath | None:
-    """What one layer has there: a file's content, the path that a link on the way leads to, or nothing."""
+    """Returns what one layer has at ``path``: a file's content, the path that a link on the way leads to, or None."""
     try:
         directory = os.open(root, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
     except OSError:

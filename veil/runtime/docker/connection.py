@@ -17,7 +17,7 @@ from veil.errors import Conflict, ContainerFailed, NotFound
 from veil.runtime.sockets import away
 
 API_VERSION = (1, 41)
-"""The driver speaks this version, unless a daemon wants a newer one at least."""
+"""The driver speaks this version, unless the daemon's oldest version is newer."""
 
 CONNECT_TIMEOUT_S = 5.0
 CALL_TIMEOUT_S = 60.0
@@ -82,7 +82,7 @@ class DockerConnection:
         headers: Mapping[str, str] | None = None,
         timeout_s: float | None = None,
     ) -> AsyncIterator[aiohttp.ClientResponse]:
-        """Sends one request and yields its answer, to be read as it comes. ``timeout_s`` None: without an end."""
+        """Sends one request and yields its answer, to be read as it comes. Without ``timeout_s`` it has no deadline."""
         timeout = aiohttp.ClientTimeout(total=timeout_s, sock_connect=CONNECT_TIMEOUT_S)
         try:
             async with self._session.request(
@@ -119,12 +119,12 @@ async def frames(stream: aiohttp.StreamReader | asyncio.StreamReader) -> AsyncIt
 
 def _error(code: int, text: bytes) -> NotFound | Conflict | ContainerFailed:
     try:
-        said = str(json.loads(text).get("message", ""))
+        message = str(json.loads(text).get("message", ""))
     except (ValueError, AttributeError):
-        said = text.decode(errors="replace")
-    said = said.strip()[:MESSAGE_MAX_CHARS] or f"HTTP {code}"
+        message = text.decode(errors="replace")
+    message = message.strip()[:MESSAGE_MAX_CHARS] or f"HTTP {code}"
     if code == 404:
-        return NotFound(said, hint="create it first")
+        return NotFound(message, hint="create it first")
     if code == 409:
-        return Conflict(said, hint="try again in a moment")
-    return ContainerFailed(said, hint="check its command and the daemon's log")
+        return Conflict(message, hint="try again in a moment")
+    return ContainerFailed(message, hint="check its command and the daemon's log")

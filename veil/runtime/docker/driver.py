@@ -1,4 +1,4 @@
-"""Carries each operation of the runtime's port out through a Docker API.
+"""Implements each operation of :mod:`veil.runtime.ports` with a Docker API.
 
 The daemon keeps the record, the image, the exit code and the output; this adds what the port promises beyond that: output in
 files (:mod:`veil.runtime.docker.output`), a stop that is exact to less than a second, ids that are the caller's.
@@ -54,8 +54,8 @@ _POLL_S = 0.05
 class DockerRuntime:
     """Runs the containers of one ``namespace`` (a label) of one daemon.
 
-    ``directory`` is this driver's own: how far each container's output was copied. ``registries``: what its operator gives of
-    them.
+    The driver notes in ``directory`` how far each container's output was copied. ``registries`` has the operator's settings for
+    image registries.
     """
 
     name = "docker"
@@ -129,7 +129,7 @@ class DockerRuntime:
                 await self._connection.call("POST", "/containers/create", query={"name": self._name(spec.id)}, body=body)
             except NotFound as error:
                 raise ImageUnavailable(f"image {spec.image} has been removed from this node", hint="pull it again") from error
-            if await self._images.digest(spec.image) != manifest:  # a pull ended meanwhile: of which was it made?
+            if await self._images.digest(spec.image) != manifest:  # a pull ended meanwhile, so its image is uncertain
                 await self._connection.call("DELETE", f"/containers/{self._name(spec.id)}", query={"force": "1", "v": "1"})
                 raise ImageUnavailable(
                     f"image {spec.image} changed while the container was created", hint="create the container again"
@@ -143,7 +143,7 @@ class DockerRuntime:
                 return view(before)
             await self._output.settled(id)
             labels = before["Config"]["Labels"]
-            await asyncio.to_thread(_touch, id, (Path(labels[STDOUT]), Path(labels[STDERR])))
+            await asyncio.to_thread(_create_logs, id, (Path(labels[STDOUT]), Path(labels[STDERR])))
             try:
                 await self._connection.call("POST", f"/containers/{self._name(id)}/start")
             except (ContainerFailed, Conflict, NotFound) as error:
@@ -184,23 +184,23 @@ class DockerRuntime:
 
     async def state(self, id: str) -> Container:
         """Returns a container's state; one that has ended has its last output in its files by then."""
-        found = view(await self._inspect(id))
-        if found.state is not ContainerState.RUNNING:
+        container = view(await self._inspect(id))
+        if container.state is not ContainerState.RUNNING:
             await self._output.settled(id)
-        return found
+        return container
 
     async def list(self) -> list[Container]:
         return [view(inspected) for inspected in await self._inspect_all()]
 
     async def stats(self, id: str) -> Stats:
         await self._running(id)
-        said = await self._connection.call(
+        usage = await self._connection.call(
             "GET", f"/containers/{self._name(id)}/stats", query={"stream": "false", "one-shot": "true"}
         )
         return Stats(
-            cpu_seconds=said["cpu_stats"]["cpu_usage"]["total_usage"] / NS_PER_S,
-            memory_bytes=int(said["memory_stats"].get("usage") or 0),
-            pids=int((said.get("pids_stats") or {}).get("current") or 0),
+            cpu_seconds=usage["cpu_stats"]["cpu_usage"]["total_usage"] / NS_PER_S,
+            memory_bytes=int(usage["memory_stats"].get("usage") or 0),
+            pids=int((usage.get("pids_stats") or {}).get("current") or 0),
         )
 
     async def written(self, id: str) -> int:
@@ -231,36 +231,36 @@ class DockerRuntime:
 
     async def _inspect(self, id: str) -> dict[str, Any]:
         try:
-            found: dict[str, Any] = await self._connection.call("GET", f"/containers/{self._name(id)}/json")
+            inspected: dict[str, Any] = await self._connection.call("GET", f"/containers/{self._name(id)}/json")
         except NotFound as error:
             raise NotFound(f"no container {id}", hint="create it first") from error
-        return found
+        return inspected
 
     async def _inspect_all(self) -> Sequence[dict[str, Any]]:
         query = {"all": "1", "filters": json.dumps({"label": [f"{NAMESPACE}={self._namespace}"]})}
         listed = await self._connection.call("GET", "/containers/json", query=query)
-        found = await asyncio.gather(*(self._inspect_one(one["Id"]) for one in listed))
-        return [one for one in found if one is not None]
+        results = await asyncio.gather(*(self._inspect_one(entry["Id"]) for entry in listed))
+        return [entry for entry in results if entry is not None]
 
-    async def _inspect_one(self, own_id: str) -> dict[str, Any] | None:
-        """None for one that was removed in this moment."""
+    async def _inspect_one(self, docker_id: str) -> dict[str, Any] | None:
+        """Returns None for a container that has just been removed."""
         async with self._inspects:
             try:
-                found: dict[str, Any] = await self._connection.call("GET", f"/containers/{own_id}/json")
+                inspected: dict[str, Any] = await self._connection.call("GET", f"/containers/{docker_id}/json")
             except NotFound:
                 return None
-        return found
+        return inspected
 
     async def _running(self, id: str) -> Container:
-        found = view(await self._inspect(id))
-        if found.state is not ContainerState.RUNNING:
+        container = view(await self._inspect(id))
+        if container.state is not ContainerState.RUNNING:
             raise ContainerFailed(f"container {id} is not running", hint="start it first")
-        return found
+        return container
 
     async def _has_ended(self, id: str, patience_s: float) -> bool:
         """True if the container ends within ``patience_s``.
 
-        The daemon's word is not all that is waited for: podman's may never come.
+        It also polls the state, because podman may never answer the request to wait.
         """
         loop = asyncio.get_running_loop()
         deadline_s = loop.time() + patience_s
@@ -275,7 +275,7 @@ class DockerRuntime:
         return False
 
     async def _end(self, id: str, first_signal: str, grace_s: float) -> None:
-        """Signal it, kill it after ``grace_s``, return once it has ended."""
+        """Signals the container, kills it after ``grace_s``, and returns once it has ended."""
         name = self._name(id)
         for number, patience_s in ((first_signal, grace_s), ("SIGKILL", KILL_DEADLINE_S)):
             if view(await self._inspect(id)).state is not ContainerState.RUNNING:
@@ -287,7 +287,7 @@ class DockerRuntime:
         raise ContainerFailed(f"container {id} cannot be killed", hint="it hangs in the kernel; look at its processes with ps")
 
 
-def _touch(id: str, logs: tuple[Path, Path]) -> None:
+def _create_logs(id: str, logs: tuple[Path, Path]) -> None:
     try:
         for path in logs:
             path.open("ab").close()

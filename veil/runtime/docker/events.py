@@ -20,7 +20,7 @@ BACKOFF_MIN_S = 0.05
 BACKOFF_MAX_S = 1.0
 _KINDS = {"start": EventKind.STARTED, "die": EventKind.EXITED, "died": EventKind.EXITED, "oom": EventKind.OOM}
 _CODES = ("exitCode", "containerExitCode")
-"""dockerd's and podman's word."""
+"""The exit code has the first name in dockerd's events, and the second in podman's."""
 
 
 async def events(connection: DockerConnection, namespace: str) -> AsyncIterator[RuntimeEvent]:
@@ -42,9 +42,9 @@ async def events(connection: DockerConnection, namespace: str) -> AsyncIterator[
         backoff_s = min(BACKOFF_MAX_S, backoff_s * 2)
 
 
-def _event(said: dict[str, Any]) -> RuntimeEvent | None:
-    """None for what is not about a container's life."""
-    kind, attributes = _KINDS.get(said.get("Action", "")), (said.get("Actor") or {}).get("Attributes") or {}
+def _event(docker_event: dict[str, Any]) -> RuntimeEvent | None:
+    """Translates an event. Returns None unless one of Veil's containers has started, ended or run out of memory."""
+    kind, attributes = _KINDS.get(docker_event.get("Action", "")), (docker_event.get("Actor") or {}).get("Attributes") or {}
     if kind is None or not attributes.get(ID):
         return None
     code = next((int(attributes[name]) for name in _CODES if attributes.get(name)), None)

@@ -30,8 +30,8 @@ LOAD_TIMEOUT_S = 120.0
 class DockerImages:
     """Pulls images through the daemon. ``guarded`` is this driver's own file of the names fetched with a caller's login.
 
-    The daemon resolves names itself and follows registries wherever they lead: what a caller may have asked is looked at once,
-    before the daemon is told.
+    The daemon resolves names itself and follows registries wherever they lead. So the driver checks only once, before it calls
+    the daemon, whether the caller may use the registry.
     """
 
     def __init__(self, connection: DockerConnection, registries: Registries, guarded: Path) -> None:
@@ -40,9 +40,9 @@ class DockerImages:
         self._guarded = guarded
         self._guarding = threading.Lock()
         self._granted: set[tuple[str, str, RegistryLogin]] = set()
-        """Guarded names with the manifest that the registry gave to this login."""
+        """Holds the guarded images that the registry has granted, as (name, manifest digest, login)."""
         self._given_to_all: set[tuple[str, str]] = set()
-        """Names with the manifest that the registry gave to a caller that is not trusted."""
+        """Holds the images that the registry has granted to an untrusted caller, as (name, manifest digest)."""
 
     async def digest(self, name: str) -> str:
         """Returns the digest of an image's manifest, or of its config where the daemon keeps no manifest (a loaded image).
@@ -54,91 +54,94 @@ class DockerImages:
     async def user(self, name: str) -> str:
         """Returns the user that an image wants to run as. Raises ImageUnavailable."""
         try:
-            found = await self._connection.call("GET", f"/images/{parse_reference(name)}/json")
+            image = await self._connection.call("GET", f"/images/{parse_reference(name)}/json")
         except NotFound as error:
             raise ImageUnavailable(f"image {name} is not here", hint="pull it first") from error
-        return str((found.get("Config") or {}).get("User") or "")
+        return str((image.get("Config") or {}).get("User") or "")
 
     async def _find(self, reference: ImageReference) -> tuple[str, bool]:
-        """Its digest, and whether it came from a registry."""
+        """Returns an image's digest, and whether it came from a registry."""
         try:
-            found = await self._connection.call("GET", f"/images/{reference}/json")
+            image = await self._connection.call("GET", f"/images/{reference}/json")
         except NotFound as error:
             raise ImageUnavailable(f"image {reference} is not here", hint="pull it first") from error
-        digests = [one.partition("@")[2] for one in found.get("RepoDigests") or []]
-        return str(reference.digest or (digests[0] if digests else found["Id"])), bool(digests)
+        digests = [entry.partition("@")[2] for entry in image.get("RepoDigests") or []]
+        return str(reference.digest or (digests[0] if digests else image["Id"])), bool(digests)
 
     async def pull(self, name: str, login: RegistryLogin | None, policy: PullPolicy | None, *, trusted: bool) -> str:
-        """Makes an image present and returns its digest. ``login``: the caller's own; ``trusted``: see :class:`Registries`.
+        """Makes an image present and returns its digest. ``login`` is the caller's own. For ``trusted`` see :class:`Registries`.
 
-        An image that is here and not given to the caller is fetched again, of which the daemon does what is new.
+        An image that is here, but not granted to the caller, is pulled again. The daemon then fetches only what is new.
         """
         reference = parse_reference(name)
         if reference.scope:
             raise not_from_home(reference)
-        full, here, would_do, own = str(reference), "", False, usable(login)
-        guarded = full in await asyncio.to_thread(self._read_guarded)
+        full_name, local_digest, may_use_local, own_login = str(reference), "", False, usable(login)
+        guarded = full_name in await asyncio.to_thread(self._read_guarded)
         with contextlib.suppress(ImageUnavailable):
-            here, pulled = await self._find(reference)
+            local_digest, pulled = await self._find(reference)
             if guarded:
-                would_do = own is not None and (full, here, own) in self._granted
+                may_use_local = own_login is not None and (full_name, local_digest, own_login) in self._granted
             else:
-                would_do = trusted or not pulled or (full, here) in self._given_to_all
-                would_do = would_do or await asyncio.to_thread(self._registries.gives_to_all, reference)
-            if would_do and not asks_again(reference, policy, pulled=pulled):
-                return here
+                may_use_local = trusted or not pulled or (full_name, local_digest) in self._given_to_all
+                may_use_local = may_use_local or await asyncio.to_thread(self._registries.gives_to_all, reference)
+            if may_use_local and not asks_again(reference, policy, pulled=pulled):
+                return local_digest
         if policy is PullPolicy.NEVER:
-            raise never_pulled(reference, guarded=bool(here))
+            raise never_pulled(reference, guarded=bool(local_digest))
         check_registry(reference)
         try:
-            return await self._renew(reference, login, here, guarded=guarded, trusted=trusted)
+            return await self._renew(reference, login, local_digest, guarded=guarded, trusted=trusted)
         except ImageUnavailable as error:
-            if policy is not None or not would_do:
+            if policy is not None or not may_use_local:
                 raise
             log.warning("%s: using the local image, which may be out of date", error.message)
-            return here
+            return local_digest
 
     async def _renew(
-        self, reference: ImageReference, login: RegistryLogin | None, here: str, *, guarded: bool, trusted: bool
+        self, reference: ImageReference, login: RegistryLogin | None, local_digest: str, *, guarded: bool, trusted: bool
     ) -> str:
-        """What the registry has now. It is guarded if it is new and came with a caller's login."""
-        full, own = str(reference), usable(login)
-        used = await asyncio.to_thread(self._registries.login, login, reference, trusted=trusted)
+        """Pulls the registry's current image and returns its digest.
+
+        It is guarded if it is new and came with a caller's login.
+        """
+        full_name, own_login = str(reference), usable(login)
+        used_login = await asyncio.to_thread(self._registries.login, login, reference, trusted=trusted)
         try:
             await asyncio.to_thread(self._registries.check, reference, trusted=trusted)
         except Forbidden as error:
-            raise ImageUnavailable(f"image {full}: {error.message}", hint=error.hint) from error
-        if own is not None and not guarded:
-            await asyncio.to_thread(self._guard, full)
+            raise ImageUnavailable(f"image {full_name}: {error.message}", hint=error.hint) from error
+        if own_login is not None and not guarded:
+            await asyncio.to_thread(self._guard, full_name)
         try:
-            await self._fetch(reference, used)
+            await self._fetch(reference, used_login)
         finally:
-            if own is not None and not guarded and here and await self.digest(full) == here:
-                await asyncio.to_thread(self._unguard, full)
-        digest = await self.digest(full)
-        if own is not None:
-            self._granted.add((full, digest, own))
+            if own_login is not None and not guarded and local_digest and await self.digest(full_name) == local_digest:
+                await asyncio.to_thread(self._unguard, full_name)
+        digest = await self.digest(full_name)
+        if own_login is not None:
+            self._granted.add((full_name, digest, own_login))
         elif not trusted:
-            self._given_to_all.add((full, digest))
+            self._given_to_all.add((full_name, digest))
         return digest
 
     def _read_guarded(self) -> set[str]:
         return set(self._guarded.read_text().splitlines()) if self._guarded.exists() else set()
 
     def _guard(self, name: str) -> None:
-        """Guards a name before its image is here: a crash in between guards what is not there."""
+        """Marks a name as guarded. That happens before the pull, so that a crash cannot leave the image unguarded."""
         with self._guarding, self._guarded.open("a") as file:
             file.write(f"{name}\n")
 
     def _unguard(self, name: str) -> None:
-        """Nothing new came. Each caller takes back the line that it wrote."""
+        """Removes the one line that :meth:`_guard` wrote, after a pull that brought nothing new."""
         with self._guarding:
             names = self._guarded.read_text().splitlines()
             names.remove(name)
-            self._guarded.write_text("".join(f"{one}\n" for one in names))
+            self._guarded.write_text("".join(f"{other_name}\n" for other_name in names))
 
     async def _fetch(self, reference: ImageReference, login: RegistryLogin | None) -> None:
-        headers = {"X-Registry-Auth": _auth(given, reference.registry)} if (given := usable(login)) else None
+        headers = {"X-Registry-Auth": _auth(usable_login, reference.registry)} if (usable_login := usable(login)) else None
         query = {"fromImage": f"{reference.registry}/{reference.repository}", "tag": reference.wanted}
         try:
             async with self._connection.open(
@@ -153,25 +156,25 @@ class DockerImages:
             raise _not_pulled(reference, error.message, login) from error
 
     async def load(self, name: str, archive: Path) -> str:
-        full = str(parse_reference(name))
+        full_name = str(parse_reference(name))
         async with LayoutSource(archive) as source:
-            manifest = await resolve(source, full)
+            manifest = await resolve(source, full_name)
         with tempfile.TemporaryFile() as file:
-            await asyncio.to_thread(as_docker_archive, archive, full, manifest, file)
+            await asyncio.to_thread(as_docker_archive, archive, full_name, manifest, file)
             async with self._connection.open(
                 "POST", "/images/load", data=file, headers={"Content-Type": "application/x-tar"}, timeout_s=LOAD_TIMEOUT_S
             ) as response:
-                said = await response.text()
-        if '"error"' in said:
-            raise ImageUnavailable(f"{archive} was not loaded: {said[:200]}", hint="is it an OCI image layout?")
+                answer = await response.text()
+        if '"error"' in answer:
+            raise ImageUnavailable(f"{archive} was not loaded: {answer[:200]}", hint="is it an OCI image layout?")
         return manifest.descriptor.digest
 
     async def list(self) -> list[Image]:
         listed = await self._connection.call("GET", "/images/json")
         return [
-            Image(name=str(parse_reference(tag)), pulled=bool(one.get("RepoDigests")))
-            for one in listed
-            for tag in one.get("RepoTags") or []
+            Image(name=str(parse_reference(tag)), pulled=bool(image.get("RepoDigests")))
+            for image in listed
+            for tag in image.get("RepoTags") or []
             if tag != "<none>:<none>"
         ]
 
@@ -191,15 +194,15 @@ class DockerImages:
 
 
 def _auth(login: RegistryLogin, registry: str) -> str:
-    said = {"username": login.username, "password": login.password.reveal().decode(), "serveraddress": registry}
+    fields = {"username": login.username, "password": login.password.reveal().decode(), "serveraddress": registry}
     if token := login.identity_token.reveal().decode():
-        said = {"identitytoken": token, "serveraddress": registry}
-    return base64.urlsafe_b64encode(json.dumps(said).encode()).decode()
+        fields = {"identitytoken": token, "serveraddress": registry}
+    return base64.urlsafe_b64encode(json.dumps(fields).encode()).decode()
 
 
 def _not_pulled(reference: ImageReference, why: str, login: RegistryLogin | None) -> ImageUnavailable:
-    said = f"image {reference} cannot be fetched: {why[:200]}{elsewhere(login)}"
-    return ImageUnavailable(said, hint="check its name and the registry's login")
+    message = f"image {reference} cannot be fetched: {why[:200]}{elsewhere(login)}"
+    return ImageUnavailable(message, hint="check its name and the registry's login")
 
 
 def as_docker_archive(archive: Path, name: str, manifest: Manifest, into: IO[bytes]) -> None:

@@ -1,6 +1,6 @@
 """Copies containers' output from the daemon, which keeps it, into the files that the port promises.
 
-The daemon stamps every line and keeps it while nobody listens. So a copy goes on where the last one ended: the stamp of the
+The daemon stamps every line and keeps it while no client listens. So a copy goes on where the last one ended: the stamp of the
 last line copied is in a file of its own. A node that is killed between the two writes copies the lines of that moment again;
 it never loses one.
 """
@@ -24,7 +24,7 @@ log = logging.getLogger(__name__)
 
 RETRY_S = 0.5
 SETTLE_S = 5.0
-"""How long the end of a container waits for its last words to be copied."""
+"""How long the end of a container waits for its last output to be copied."""
 
 _STAMP_BYTES = 20
 
@@ -38,7 +38,7 @@ class OutputCopies:
         self._copies: dict[str, asyncio.Task[None]] = {}
 
     def follow(self, id: str, name: str, stdout: Path, stderr: Path) -> None:
-        """Copy what the container ``name`` says until it ends. One copy runs for each id."""
+        """Copies the output of the container ``name`` until it ends. One copy runs for each id."""
         if (running := self._copies.get(id)) is None or running.done():
             task = asyncio.get_running_loop().create_task(
                 kept_up(f"output of {id}", lambda: self._copy(id, name, stdout, stderr)), name=f"output of {id}"
@@ -46,7 +46,7 @@ class OutputCopies:
             self._copies[id] = task
 
     async def settled(self, id: str) -> None:
-        """Wait until what a container that has ended said is in its files."""
+        """Waits, for at most SETTLE_S, until the output of an ended container is in its files."""
         if (task := self._copies.get(id)) is not None:
             await asyncio.wait([task], timeout=SETTLE_S)
 
@@ -87,7 +87,7 @@ class OutputCopies:
                 async for stream, line in frames(response.content):
                     stamp, _, text = line.partition(b" ")
                     if (ns := nanoseconds(stamp.decode())) <= resumed_ns:
-                        continue  # lines that came at once have one stamp, so what came since is not told by it
+                        continue  # not `last_ns`: lines that came together have the same stamp
                     (err if stream == STDERR else out).write(text)
                     last_ns = max(last_ns, ns)
                     os.pwrite(cursor, f"{last_ns:0{_STAMP_BYTES}d}".encode(), 0)

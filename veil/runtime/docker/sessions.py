@@ -112,19 +112,19 @@ async def _start(connection: DockerConnection, exec_id: str, *, tty: bool) -> tu
         raise RuntimeUnavailable(f"the Docker API at {connection.socket}: {error!r}", hint="see the daemon's log") from error
     status = answer.split(b" ", 2)[1]
     if status not in (b"101", b"200"):
-        said = (await reader.read(REASON_MAX_BYTES)).decode(errors="replace")
+        reason = (await reader.read(REASON_MAX_BYTES)).decode(errors="replace")
         writer.close()
-        raise ContainerFailed(f"the command does not start: {said.strip()[-300:]}", hint="check the command")
+        raise ContainerFailed(f"the command does not start: {reason.strip()[-300:]}", hint="check the command")
     return reader, writer
 
 
 async def _until_started(connection: DockerConnection, exec_id: str, program: str) -> None:
-    """The daemon says what is wrong with a command after it has said that it was started. Raises ContainerFailed."""
-    said: dict[str, Any] = {}
-    while not said.get("Pid") and said.get("ExitCode") is None:
-        said = await connection.call("GET", f"/exec/{exec_id}/json")
+    """Waits until the command runs or has ended, because the daemon reports a failed start late. Raises ContainerFailed."""
+    status: dict[str, Any] = {}
+    while not status.get("Pid") and status.get("ExitCode") is None:
+        status = await connection.call("GET", f"/exec/{exec_id}/json")
         await asyncio.sleep(_POLL_S)
-    if not said.get("Pid") and said.get("ExitCode") in _NOT_STARTED:
+    if not status.get("Pid") and status.get("ExitCode") in _NOT_STARTED:
         raise ContainerFailed(f"{program} does not start", hint="check the command")
 
 

@@ -36,10 +36,10 @@ _STATES = {
     "exited": ContainerState.EXITED,
     "stopped": ContainerState.EXITED,
 }
-"""podman's words are among them; any other (dead, removing) says nothing of how the process ended."""
+"""This includes podman's states. Any other state (dead, removing) says nothing of how the process ended."""
 
 _KEPT_BY_THE_DAEMON = {"Type": "json-file", "Config": {"max-size": "10m", "max-file": "2"}}
-"""Output is copied from there at once: what is kept only bridges the node's own restarts."""
+"""The daemon keeps little output: the node copies it at once, so it only has to last through a restart of the node."""
 
 
 def create_body(spec: ContainerSpec, namespace: str, manifest: str = "", *, has_cdi: bool = False) -> dict[str, Any]:
@@ -49,13 +49,13 @@ def create_body(spec: ContainerSpec, namespace: str, manifest: str = "", *, has_
     """
     if spec.network not in ("none", "host", BRIDGE):
         raise ContainerFailed(f"container {spec.id}: no network {spec.network!r}", hint="use none, host or bridge, or containerd")
-    own = {NAMESPACE: namespace, ID: spec.id, IMAGE: spec.image, MANIFEST: manifest}
-    own |= {STDOUT: str(spec.stdout), STDERR: str(spec.stderr)}
+    own_labels = {NAMESPACE: namespace, ID: spec.id, IMAGE: spec.image, MANIFEST: manifest}
+    own_labels |= {STDOUT: str(spec.stdout), STDERR: str(spec.stderr)}
     body: dict[str, Any] = {
         "Image": str(parse_reference(spec.image)),
         "Hostname": (spec.hostname or spec.id)[:MAX_HOSTNAME_CHARS] if spec.network != "host" else "",
         "Env": [f"{key}={value}" for key, value in spec.env.items()],
-        "Labels": {**spec.labels, **own},
+        "Labels": {**spec.labels, **own_labels},
         "User": spec.user,
         "HostConfig": {
             "NetworkMode": spec.network,
@@ -72,9 +72,9 @@ def create_body(spec: ContainerSpec, namespace: str, manifest: str = "", *, has_
             "RestartPolicy": {"Name": "no"},
             "LogConfig": _KEPT_BY_THE_DAEMON,
             "Mounts": [
-                {"Type": "bind", "Source": str(one.source), "Target": one.destination, "ReadOnly": one.read_only}
-                | ({"BindOptions": {"Propagation": "rslave"}} if one.follows else {})
-                for one in spec.all_mounts
+                {"Type": "bind", "Source": str(mount.source), "Target": mount.destination, "ReadOnly": mount.read_only}
+                | ({"BindOptions": {"Propagation": "rslave"}} if mount.follows else {})
+                for mount in spec.all_mounts
             ],
             **_devices(spec.devices or Devices(), has_cdi=has_cdi),
             **limits(spec.cpu_milli, spec.memory_bytes, spec.pids or PIDS_DEFAULT),
@@ -95,7 +95,10 @@ def create_body(spec: ContainerSpec, namespace: str, manifest: str = "", *, has_
 
 
 def _devices(devices: Devices, *, has_cdi: bool) -> dict[str, Any]:
-    """A daemon that reads CDI files applies them itself. Any other gets the device nodes alone, because it runs no hooks."""
+    """Returns the request's fields for devices.
+
+    A daemon that reads CDI files applies them itself. Any other gets the device nodes alone, because it runs no hooks.
+    """
     if has_cdi and devices.names:
         return {"DeviceRequests": [{"Driver": "cdi", "DeviceIDs": list(devices.names)}]}
     nodes = [
@@ -113,29 +116,29 @@ def limits(cpu_milli: int, memory_bytes: int, pids: int) -> dict[str, int]:
 
     Swap is not limited, or no smaller memory limit could be set later.
     """
-    found: dict[str, int] = {}
+    fields: dict[str, int] = {}
     if cpu_milli:
-        found |= {"CpuPeriod": CPU_PERIOD_US, "CpuQuota": cpu_quota_us(cpu_milli), "CpuShares": cpu_shares(cpu_milli)}
+        fields |= {"CpuPeriod": CPU_PERIOD_US, "CpuQuota": cpu_quota_us(cpu_milli), "CpuShares": cpu_shares(cpu_milli)}
     if memory_bytes:
-        found |= {"Memory": memory_bytes, "MemorySwap": -1}
+        fields |= {"Memory": memory_bytes, "MemorySwap": -1}
     if pids:
-        found["PidsLimit"] = pids
-    return found
+        fields["PidsLimit"] = pids
+    return fields
 
 
 def view(inspected: Mapping[str, Any]) -> Container:
     """Returns what the daemon says of one container."""
-    said, labels = inspected["State"], inspected["Config"].get("Labels") or {}
-    state = _STATES.get(said["Status"], ContainerState.UNKNOWN)
-    ended = state is ContainerState.EXITED
+    status, labels = inspected["State"], inspected["Config"].get("Labels") or {}
+    state = _STATES.get(status["Status"], ContainerState.UNKNOWN)
+    has_ended = state is ContainerState.EXITED
     return Container(
         id=labels[ID],
         state=state,
-        pid=int(said.get("Pid") or 0) if state is ContainerState.RUNNING else 0,
-        exit_code=int(said["ExitCode"]) if ended else None,
-        out_of_memory=ended and bool(said["ExitCode"] and said.get("OOMKilled")),
-        started_s=_seconds(said.get("StartedAt")),
-        finished_s=_seconds(said.get("FinishedAt")) if ended else 0.0,
+        pid=int(status.get("Pid") or 0) if state is ContainerState.RUNNING else 0,
+        exit_code=int(status["ExitCode"]) if has_ended else None,
+        out_of_memory=has_ended and bool(status["ExitCode"] and status.get("OOMKilled")),
+        started_s=_seconds(status.get("StartedAt")),
+        finished_s=_seconds(status.get("FinishedAt")) if has_ended else 0.0,
         image=labels.get(IMAGE, ""),
         manifest=labels.get(MANIFEST, ""),
         labels={key: value for key, value in labels.items() if not key.startswith(OWN)},

@@ -20,7 +20,7 @@ from veil.runtime.ports import Runtime
 BUSYBOX_IMAGE = "veil.dev/busybox:1"
 """This name is on no registry: manifests that were written for development clusters use it."""
 EXAMPLES_IMAGE = "docker.io/library/busybox:1.36"
-"""What Veil's own manifests name. Where this image was loaded under that name, nothing is pulled for them."""
+"""Veil's own manifests use this name. If the built image was loaded under it, nothing is pulled for them."""
 _PLACES = (Path("/bin/busybox"), Path("/usr/bin/busybox"))
 _DIRECTORIES = {"bin": 0o755, "dev": 0o755, "etc": 0o755, "proc": 0o555, "root": 0o700, "sys": 0o555, "tmp": 0o1777, "var": 0o755}
 _FILES = {
@@ -50,7 +50,7 @@ class PackedLayer(NamedTuple):
 
 
 def build_busybox(path: Path) -> str:
-    """Write the image as an OCI layout tar to ``path``; gives the name to import it under. Raises ImageUnavailable."""
+    """Writes the image as an OCI layout tar to ``path``, and returns the name to import it under. Raises ImageUnavailable."""
     write_image(path, busybox_layer())
     return BUSYBOX_IMAGE
 
@@ -64,22 +64,22 @@ def busybox_layer(programs: Mapping[str, bytes] | None = None) -> PackedLayer:
 
 
 def write_image(path: Path, layer: PackedLayer, config: Mapping[str, object] | None = None, *, name: str = "") -> None:
-    """Writes an image of this one layer as an OCI layout tar. ``config``: what it begins with, and how, besides busybox' own."""
+    """Writes an image of this one layer as an OCI layout tar. ``config`` overrides busybox's default entrypoint and settings."""
     platform = {"architecture": architecture(), "os": "linux"}
-    whole = {**platform, "config": {**_CONFIG, **(config or {})}, "rootfs": {"type": "layers", "diff_ids": [layer.diff_id]}}
+    document = {**platform, "config": {**_CONFIG, **(config or {})}, "rootfs": {"type": "layers", "diff_ids": [layer.diff_id]}}
     with replacing(path, mode=ORDINARY_MODE) as file, LayoutWriter(file) as out:
-        described = out.add_json(CONFIG_TYPE, whole)
-        packed = out.add(f"{LAYER_TYPE}+gzip", io.BytesIO(layer.gzipped))
-        out.finish(described, [packed], platform=platform, name=name)
+        config_descriptor = out.add_json(CONFIG_TYPE, document)
+        layer_descriptor = out.add(f"{LAYER_TYPE}+gzip", io.BytesIO(layer.gzipped))
+        out.finish(config_descriptor, [layer_descriptor], platform=platform, name=name)
 
 
 async def load_busybox(runtime: Runtime, archive: Path) -> list[str]:
-    """Load what :func:`build_busybox` wrote under each name that manifests have for it, unless there is an image of that name.
+    """Loads the archive of :func:`build_busybox` under each name that manifests use for it, unless an image has that name.
 
     Returns the names that are new.
     """
-    there = {image.name for image in await runtime.images()}
-    new = [name for name in (EXAMPLES_IMAGE, BUSYBOX_IMAGE) if name not in there]
+    present_names = {image.name for image in await runtime.images()}
+    new = [name for name in (EXAMPLES_IMAGE, BUSYBOX_IMAGE) if name not in present_names]
     for name in new:
         await runtime.import_image(name, archive)
     return new

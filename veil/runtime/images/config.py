@@ -1,8 +1,8 @@
 """Reads an image's config as the OCI image specification says.
 
-The config is a stranger's, so nothing in it has to be of the right kind: what Docker takes is taken, the rest is refused
-with the field's name. Fields that are not read here mean nothing to a container.
-Source: the OCI image specification 1.1, config.md and conversion.md.
+The config is not trusted, so any field may have the wrong type. Veil accepts what Docker accepts, and refuses the rest with the
+field's name. Fields that are not read here mean nothing to a container. Source: the OCI image specification 1.1, config.md and
+conversion.md.
 """
 
 import json
@@ -24,7 +24,7 @@ _DIFF_ID = re.compile(r"sha256:[0-9a-f]{64}")
 class ImageConfig:
     """An image's config, with the ``diff_ids`` of the unpacked layers from the bottom up.
 
-    ``defaults``: what a process gets unless told otherwise.
+    ``defaults`` are the settings that a process gets unless its container sets others.
     """
 
     diff_ids: tuple[str, ...]
@@ -65,19 +65,21 @@ async def config_of(source: ImageSource, manifest: Manifest, name: str) -> Image
 
 def _diff_ids(document: Mapping[str, Any], name: str) -> tuple[str, ...]:
     rootfs = _object(document, "rootfs", name)
-    found = rootfs.get("diff_ids")
-    if not isinstance(found, list) or not all(isinstance(one, str) and _DIFF_ID.fullmatch(one) for one in found):
+    diff_ids = rootfs.get("diff_ids")
+    if not isinstance(diff_ids, list) or not all(
+        isinstance(diff_id, str) and _DIFF_ID.fullmatch(diff_id) for diff_id in diff_ids
+    ):
         raise ImageUnavailable(f"image {name}: its config names no layers", hint="this is not a container image, or it is broken")
     if (kind := rootfs.get("type") or "layers") != "layers":
         raise ImageUnavailable(f"image {name}: its file system is of the unknown type {kind!r}", hint="rebuild the image")
-    return tuple(found)
+    return tuple(diff_ids)
 
 
 def _volumes(config: Mapping[str, Any], name: str) -> list[str]:
-    found = [_absolute(path) for path in _object(config, "Volumes", name)]
-    if len(found) > MAX_VOLUMES:
-        raise ImageUnavailable(f"image {name} has {len(found)} volumes", hint=f"at most {MAX_VOLUMES} are possible")
-    return found
+    paths = [_absolute(path) for path in _object(config, "Volumes", name)]
+    if len(paths) > MAX_VOLUMES:
+        raise ImageUnavailable(f"image {name} has {len(paths)} volumes", hint=f"at most {MAX_VOLUMES} are possible")
+    return paths
 
 
 def _absolute(path: str) -> str:
@@ -86,16 +88,16 @@ def _absolute(path: str) -> str:
 
 
 def _words(config: Mapping[str, Any], field: str, name: str) -> list[str]:
-    """A text alone is one word, as for Docker."""
-    found = config.get(field) or []
-    words = [found] if isinstance(found, str) else found
+    """Returns a field that is a list of strings. A single string counts as one word, as it does for Docker."""
+    value = config.get(field) or []
+    words = [value] if isinstance(value, str) else value
     if not isinstance(words, list) or not all(isinstance(word, str) for word in words):
         raise ImageUnavailable(f"image {name}: {field} in its config is not a list of strings", hint="rebuild the image")
     return words
 
 
 def _object(document: Mapping[str, Any], field: str, name: str) -> Mapping[str, Any]:
-    found = document.get(field) or {}
-    if not isinstance(found, dict):
+    value = document.get(field) or {}
+    if not isinstance(value, dict):
         raise ImageUnavailable(f"image {name}: {field} in its config is not an object", hint="rebuild the image")
-    return found
+    return value

@@ -1,8 +1,8 @@
 """Reads logins of registries as ``docker login`` writes them: ``{"auths": {registry: {"auth": base64 of user:password}}}``.
 
-The node's are in a file, which is read for each pull, so that a change needs no restart; one that others may read is refused.
-A workload's own come with its sealed template. A login is used for the registry it stands under and for no other. Programs that
-keep logins (``credsStore``, ``credHelpers``) are not run; who is refused an image hears of them.
+The node's logins are in a file, which is read for each pull, so that a change needs no restart; one that others may read is
+refused. A workload's own logins come with its sealed template. A login is used for the registry it stands under and for no other.
+Programs that keep logins (``credsStore``, ``credHelpers``) are not run; if an image is refused, the error names the program.
 """
 
 import base64
@@ -33,7 +33,7 @@ class RegistryLogin:
     password: Secret = NONE
     identity_token: Secret = NONE
     sealed: bool = False
-    """True for a workload's own login, of which messages do not even tell the name."""
+    """True for a workload's own login, whose user name no message shows."""
     program: str = ""
     """This program keeps the login, if there is none here."""
 
@@ -54,10 +54,7 @@ def usable(login: RegistryLogin | None) -> RegistryLogin | None:
 
 
 def elsewhere(login: RegistryLogin | None) -> str:
-    """Returns the words that say which program keeps a login, for a caller that was refused without one; empty if none does.
-
-    Empty for nowhere.
-    """
+    """Returns a remark for an error message that names the program which keeps the login; empty if no program does."""
     if login is None or not login.program:
         return ""
     return (
@@ -67,18 +64,18 @@ def elsewhere(login: RegistryLogin | None) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Logins:
-    """The logins that a workload brings: the texts of such files, of which the first that has a registry counts."""
+    """Holds a workload's own logins, as the texts of such files. The first with a login for a registry counts."""
 
     texts: tuple[Secret, ...] = ()
 
     def find(self, registry: str, repository: str = "") -> RegistryLogin | None:
         """Returns the login for an image of ``registry`` (host[:port]), or one that names the program that keeps it.
 
-        Raises ImageUnavailable for a text of no use.
+        Raises ImageUnavailable for a malformed text.
         """
         try:
-            found = (_find(text.reveal(), registry, repository) for text in self.texts)
-            logins = [login for login in found if login is not None]
+            matches = (_find(text.reveal(), registry, repository) for text in self.texts)
+            logins = [login for login in matches if login is not None]
             login = next(filter(usable, logins), logins[0] if logins else None)
         except _MALFORMED as error:
             raise ImageUnavailable(
@@ -91,37 +88,37 @@ class Logins:
 def login_for(path: Path | None, registry: str, repository: str = "") -> RegistryLogin | None:
     """Returns the login for an image of ``registry`` (host[:port]), or one that names its program; None when there is none.
 
-    Blocks. Raises ImageUnavailable for a file of no use.
+    Blocks. Raises ImageUnavailable if the file is unusable.
     """
     if path is None:
         return None
     try:
         if path.stat().st_mode & 0o077:
-            raise _useless("other users can read it", "chmod 600 it")
+            raise _unusable_file("other users can read it", "chmod 600 it")
         return _find(path.read_bytes()[:FILE_MAX_BYTES], registry, repository)
     except OSError as error:
-        raise _useless(error.strerror or "it cannot be read", "see VEIL_REGISTRY_CREDENTIALS") from error
+        raise _unusable_file(error.strerror or "it cannot be read", "see VEIL_REGISTRY_CREDENTIALS") from error
     except _MALFORMED as error:
-        raise _useless("it is not in the format that docker login writes", "see VEIL_REGISTRY_CREDENTIALS") from error
+        raise _unusable_file("it is not in the format that docker login writes", "see VEIL_REGISTRY_CREDENTIALS") from error
 
 
 def login_to_use(own: RegistryLogin | None, path: Path | None, registry: str, repository: str) -> RegistryLogin | None:
     """Returns the caller's own login, else that of the node's file ``path``.
 
-    Blocks. Raises ImageUnavailable for a file of no use.
+    Blocks. Raises ImageUnavailable if the file is unusable.
     """
     if usable(own):
         return own
-    nodes = login_for(path, registry, repository)
-    return nodes if usable(nodes) or own is None else own
+    node_login = login_for(path, registry, repository)
+    return node_login if usable(node_login) or own is None else own
 
 
 def _find(text: bytes, registry: str, repository: str) -> RegistryLogin | None:
-    """The entry whose name says most of where the image is; one without a login means that there is none."""
+    """Returns the login of the entry that matches the image most closely. If that entry is empty, no other entry is tried."""
     document = json.loads(text)
     image = f"{registry}/{repository}"
     fitting = [(name, entry) for name, entry in (document.get("auths") or {}).items() if _is_for(_place(name), image)]
-    entry = max(fitting, key=lambda one: len(_place(one[0])), default=("", None))[1]
+    entry = max(fitting, key=lambda named_entry: len(_place(named_entry[0])), default=("", None))[1]
     if entry:
         return _login(entry)
     helper = (document.get("credHelpers") or {}).get(registry) or (document.get("credsStore") if entry is not None else None)
@@ -129,15 +126,17 @@ def _find(text: bytes, registry: str, repository: str) -> RegistryLogin | None:
 
 
 def _place(name: str) -> str:
-    """Returns host and path of an entry's name as docker, podman and people write it: with a scheme, the API's version, a
-    path."""
+    """Returns the host and path in an entry's name, which may also have a scheme and the API's version."""
     place = re.sub(r"/v[12]/?$", "", name.partition("://")[2] if "://" in name else name).rstrip("/")
     host, slash, path = place.partition("/")
     return f"{'docker.io' if host in _DOCKER_HUB else host}{slash}{path}"
 
 
 def _is_for(place: str, image: str) -> bool:
-    """``registry``, ``registry/team`` (podman) and ``*.registry`` (Kubernetes; one label for each star)."""
+    """True if ``place`` covers the image.
+
+    It can be ``registry``, ``registry/team`` (podman) or ``*.registry`` (Kubernetes; one label for each star).
+    """
     wanted, parts = place.split("/"), image.split("/")
     hosts = wanted[0].split("."), parts[0].split(".")
     same_host = len(hosts[0]) == len(hosts[1]) and all(map(fnmatchcase, hosts[1], hosts[0]))
@@ -156,5 +155,5 @@ def _login(entry: dict[str, Any]) -> RegistryLogin:
     return RegistryLogin(name, Secret(password.encode()), Secret(token.encode()))
 
 
-def _useless(why: str, hint: str) -> ImageUnavailable:
+def _unusable_file(why: str, hint: str) -> ImageUnavailable:
     return ImageUnavailable(f"the node's file of registry logins cannot be used: {why}", hint=hint)

@@ -18,9 +18,9 @@ class KnownManifests:
         self._kept: dict[str, tuple[bytes, str]] = {}
 
     def get(self, url: str) -> tuple[bytes, str] | None:
-        if (found := self._kept.pop(url, None)) is not None:
-            self._kept[url] = found
-        return found
+        if (manifest := self._kept.pop(url, None)) is not None:
+            self._kept[url] = manifest
+        return manifest
 
     def put(self, url: str, raw: bytes, media_type: str) -> None:
         if len(raw) <= MANIFEST_MAX_BYTES:

@@ -15,7 +15,7 @@ from veil.runtime.images.oci import INDEX_TYPES, MAX_MANIFEST_BYTES, Descriptor
 
 _CHUNK_BYTES = 1 << 20
 _NAMES = ("io.containerd.image.name", "org.opencontainers.image.ref.name")
-"""Annotations: containerd's and Docker's, and the specification's."""
+"""These annotations name an image: the first is containerd's and Docker's, the second the specification's."""
 
 
 class LayoutSource:
@@ -50,10 +50,12 @@ class LayoutSource:
             names = {entry["digest"]: _name(entry.get("annotations") or {}) for entry in entries}
         except (ValueError, KeyError, TypeError, AttributeError) as error:
             raise ImageUnavailable(f"{self._archive}: its index is malformed", hint="create the archive again") from error
-        found = sorted({name for name in names.values() if name})
-        if len(found) > 1 and len(names) > 1:
-            raise ImageUnavailable(f"{self._archive} holds several images: {', '.join(found)}", hint="save one at a time")
-        return found[0] if found else ""
+        distinct_names = sorted({name for name in names.values() if name})
+        if len(distinct_names) > 1 and len(names) > 1:
+            raise ImageUnavailable(
+                f"{self._archive} holds several images: {', '.join(distinct_names)}", hint="save one at a time"
+            )
+        return distinct_names[0] if distinct_names else ""
 
     async def document(self, descriptor: Descriptor) -> bytes:
         return await self._whole(_member(descriptor))
@@ -67,7 +69,7 @@ class LayoutSource:
         return await self._read(self._open(name), MAX_MANIFEST_BYTES + 1)
 
     async def _read(self, file: IO[bytes], count: int) -> bytes:
-        """The members share one file position."""
+        """Reads under a lock, because the members share one file position."""
         async with self._lock:
             return await asyncio.to_thread(file.read, count)
 
@@ -83,7 +85,7 @@ class LayoutSource:
 
 
 def _open_indexed(archive: Path) -> tarfile.TarFile:
-    """Open and read all headers now: looking up a member later does not move the file's position."""
+    """Opens the archive and reads all headers at once, so that looking up a member later does not move the file's position."""
     tar = tarfile.open(archive, "r:")  # noqa: SIM115
     try:
         tar.getmembers()
@@ -98,6 +100,6 @@ def _member(descriptor: Descriptor) -> str:
 
 
 def _name(annotations: dict[str, str]) -> str:
-    """The specification's own annotation may be a tag alone, which names nothing."""
-    found = next((annotations[key] for key in _NAMES if key in annotations), "")
-    return found if "/" in found or ":" in found else ""
+    """Returns the image's name; empty if there is none or only a tag, which the specification's annotation allows."""
+    name = next((annotations[key] for key in _NAMES if key in annotations), "")
+    return name if "/" in name or ":" in name else ""

@@ -1,6 +1,7 @@
 """Keeps the images that a tenant has loaded for one namespace, as files of its home node. No runtime is involved.
 
-A command changes them while the node reads: blobs are written before the list names them, and deleted after it has ceased to.
+A command changes them while the node reads: blobs are written before the list names them, and deleted after they are off the
+list.
 """
 
 import asyncio
@@ -25,7 +26,7 @@ _NAMESPACE = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
 
 
 class NamespaceImage(msgspec.Struct, frozen=True, tag="veil/namespace-image.1"):
-    """Describes one loaded image. Its ``name`` has its digest in place of a tag that a later image has taken."""
+    """Describes one loaded image. If a later image has taken its tag, ``name`` has its digest instead."""
 
     name: str
     digest: str
@@ -71,7 +72,7 @@ class NamespaceImages:
             return None
 
     async def load(self, name: str, source: ImageSource, on_bytes: Callable[[int, int], None]) -> NamespaceImage:
-        """Adds an image whole or not at all. ``on_bytes`` hears how much of how much is copied. Raises DigestMismatch too.
+        """Adds an image whole or not at all. ``on_bytes`` gets the bytes copied and the total. Raises DigestMismatch too.
 
         An image that had the name stays under its digest, which running workloads name.
         """
@@ -114,7 +115,7 @@ class NamespaceImages:
             return [images.pop(image.name) for image in list(images.values()) if image.is_named(reference)]
 
     async def _copy(self, source: ImageSource, part: Descriptor, count: Callable[[int], None]) -> None:
-        """Also replaces a blob that is here, so that loading an image again repairs it."""
+        """Copies a blob. It also replaces one that is here, so that loading an image again repairs it."""
         with replacing(self._blobs / part.digest.partition(":")[2]) as file:
             async for chunk in verified(source, part):
                 count(file.write(chunk))

@@ -35,7 +35,8 @@ CONFIG_TYPES = (
     "",
 )
 """A config that describes a container has one of these types. The last four are on images that old registries and Docker versions
-wrote."""
+wrote.
+"""
 
 _DIGEST = re.compile(r"sha256:[0-9a-f]{64}")
 _OTHER_DIGEST = re.compile(r"([a-z0-9]+(?:[+._-][a-z0-9]+)*):[a-zA-Z0-9=_-]+")
@@ -46,7 +47,7 @@ _BASELINE_VARIANTS = {"amd64": "v1", "arm64": "v8"}
 
 @dataclass(frozen=True, slots=True)
 class Descriptor:
-    """A content by digest, as one document names another."""
+    """Names a blob or another document by its digest."""
 
     media_type: str
     digest: str
@@ -108,7 +109,7 @@ async def resolve(source: ImageSource, name: str) -> Manifest:
 
 
 async def verified(source: ImageSource, blob: Descriptor) -> AsyncGenerator[bytes, None]:
-    """Yields a blob in pieces, and no more than its size. Raises DigestMismatch after the last piece of a false one."""
+    """Yields a blob in pieces, and no more than its size. Raises DigestMismatch at the end if size or digest is wrong."""
     if blob.data:
         yield blob.data
         return

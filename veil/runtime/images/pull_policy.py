@@ -6,20 +6,20 @@ from veil.errors import ImageUnavailable
 from veil.runtime.images.reference import ImageReference, has_registry
 
 ASK_TIMEOUT_S = 10.0
-"""How long a registry may take to say what a name stands for where the image that is here would do, too."""
+"""How long a registry may take to resolve a name, if the local image could be used instead."""
 
 PULL_MAX_S = 6 * 3600.0
 """How long the transfer of an image may take: 64 GiB over a line of 25 Mbit/s. One that stands still is given up long before."""
 
 MOVING_TAG = "latest"
-"""The tag under which one build follows the other, so that the one that is here may be an old one."""
+"""Each new build takes this tag, so a local image with it may be out of date."""
 
 
 class PullPolicy(StrEnum):
     """A template's imagePullPolicy.
 
-    None means ``Always`` for the moving tag, else ``IfNotPresent``; but then a loaded image is used as it is, and a registry that
-    gives nothing keeps no image that is here from running.
+    None means ``Always`` for the moving tag, else ``IfNotPresent``; but then a loaded image is used as it is, and so is a local
+    image if the registry fails.
     """
 
     ALWAYS = "Always"
@@ -28,7 +28,7 @@ class PullPolicy(StrEnum):
 
 
 def asks_again(reference: ImageReference, policy: PullPolicy | None, *, pulled: bool) -> bool:
-    """True if the registry may have a newer image than the one that is here. ``pulled``: that one came from a registry."""
+    """True if the registry may have a newer image than the local one. ``pulled`` is True if that came from a registry."""
     if reference.digest or not has_registry(reference):
         return False
     if policy is None:
@@ -39,7 +39,7 @@ def asks_again(reference: ImageReference, policy: PullPolicy | None, *, pulled: 
 def never_pulled(reference: ImageReference, *, guarded: bool) -> ImageUnavailable:
     """Returns the error for an image that is needed and has the policy Never.
 
-    ``guarded``: it is here, and was given to another login.
+    ``guarded`` means that the image is here, but was granted to another login.
     """
     why = "was fetched with a different login" if guarded else "is not on this node"
     return ImageUnavailable(

@@ -1,4 +1,4 @@
-"""Reads image references, ``[registry/]repository[:tag][@digest]``, and fills them up the way Docker users expect.
+"""Reads image references, ``[registry/]repository[:tag][@digest]``, and completes them as Docker users expect.
 
 Source: the OCI distribution specification and the reference grammar of the distribution project.
 """
@@ -23,7 +23,7 @@ _HOST = re.compile(r"(?:[A-Za-z0-9](?:[A-Za-z0-9.-]*[A-Za-z0-9])?|\[[0-9a-fA-F:]
 
 @dataclass(frozen=True, slots=True)
 class ImageReference:
-    """Where an image is. ``digest`` (may be empty) pins it: then the tag is only decoration."""
+    """Says where an image is. ``digest`` (may be empty) pins it: then the tag is only decoration."""
 
     registry: str
     repository: str
@@ -87,7 +87,7 @@ def parse_reference(text: str) -> ImageReference:
 def in_scope(image: str, namespace: str, line: str) -> str:
     """Returns the name under which a namespace has ``image``. A scope that it claims becomes the namespace's own.
 
-    ``line``, empty or a dot and a number, tells the namespace from another owner's that had its name.
+    ``line``, empty or a dot and a number, distinguishes the namespace from an earlier one of the same name and another owner.
     """
     name, mark, _ = image.partition("#")
     return f"{name}#{namespace}{line}" if mark else image

@@ -34,9 +34,9 @@ _THIS_MACHINE = ("localhost", "127.0.0.0/8", "::1")
 class Registries:
     """The operator's settings for registries.
 
-    ``logins``: its file of logins (:mod:`veil.runtime.images.credentials`), which all callers use if they are ``shared``.
-    ``listed``: registries beside public ones for all callers (:class:`veil.outbound.hosts.Hosts`).
-    ``mirrors``: URLs that are asked first, each with its registry or ``*``.
+    ``logins`` is the operator's file of logins (:mod:`veil.runtime.images.credentials`), which all callers use if ``shared``.
+    ``listed`` has the registries that all callers may use besides public ones (:class:`veil.outbound.hosts.Hosts`).
+    ``mirrors`` has URLs that are asked first, each with its registry or ``*``.
     """
 
     logins: Path | None = None
@@ -54,9 +54,9 @@ class Registries:
         if mirrors and not trusted and not await asyncio.to_thread(self._is_open_to_all, reference):
             mirrors = []
         for mirror in mirrors:
-            its_login = await asyncio.to_thread(self._mirror_login, mirror, reference) if trusted or self.shared else None
-            its_hosts = structs.replace(hosts, listed=(*hosts.listed, urlsplit(mirror).hostname or ""))
-            async with RegistrySource(reference, its_login, its_hosts, self._known, mirror=mirror) as source:
+            mirror_login = await asyncio.to_thread(self._mirror_login, mirror, reference) if trusted or self.shared else None
+            mirror_hosts = structs.replace(hosts, listed=(*hosts.listed, urlsplit(mirror).hostname or ""))
+            async with RegistrySource(reference, mirror_login, mirror_hosts, self._known, mirror=mirror) as source:
                 try:
                     await source.root()
                 except (ImageUnavailable, DigestMismatch) as error:
@@ -92,15 +92,15 @@ class Registries:
     def login(self, own: RegistryLogin | None, reference: ImageReference, *, trusted: bool) -> RegistryLogin | None:
         """Returns the caller's ``own`` login, or else the operator's if the caller may use it.
 
-        Blocks. Raises ImageUnavailable for a file of no use.
+        Blocks. Raises ImageUnavailable if the file is unusable.
         """
         logins = self.logins if trusted or self.shared else None
         return login_to_use(own, logins, reference.registry, reference.repository)
 
     def gives_to_all(self, reference: ImageReference) -> bool:
-        """True if an image that is here may have come without anything that is the operator's alone. Blocks.
+        """True if a local image can have been fetched without the operator's private logins and networks. Blocks.
 
-        A registry whose name is not known now was public as far as anybody can tell.
+        A registry whose name does not resolve counts as public.
         """
         try:
             if not self.shared and usable(login_for(self.logins, reference.registry, reference.repository)) is not None:
@@ -112,7 +112,7 @@ class Registries:
         return self._is_open_to_all(reference)
 
     def check(self, reference: ImageReference, *, trusted: bool) -> None:
-        """Raises Forbidden where the registry's name leads to addresses that the caller may not have asked. Blocks."""
+        """Raises Forbidden where the registry's name leads to addresses that are closed to the caller. Blocks."""
         hosts, server = self.hosts(trusted=trusted), server_of(reference.endpoint.partition("://")[2])
         hosts.check_address(server)
         if ANY not in hosts.listed and proxy_for(reference.endpoint) is None:

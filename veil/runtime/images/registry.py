@@ -60,7 +60,7 @@ _FIELD = re.compile(r'(\w+)=(?:"([^"]*)"|([^\s",]+))')
 
 
 class _TryAgain(Exception):
-    """The registry failed in a way that may pass. ``after_s``: the pause that it asks for."""
+    """The registry failed in a way that may pass. ``after_s`` is the pause that it asks for."""
 
     def __init__(self, message: str, after_s: float = 0.0) -> None:
         super().__init__(message)

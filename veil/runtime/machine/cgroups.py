@@ -1,4 +1,4 @@
-"""Sets the limits of a cgroup, and reads back which of them the kernel holds. All of it blocks.
+"""Sets the limits of a cgroup, and reads back which of them the kernel enforces. All of it blocks.
 
 A write proves nothing: a controller may be switched off, and another program may change a file later. So :func:`set_limits` does
 what it can, and :func:`missing_limits` alone judges. Cgroups are named by absolute paths, the same in v1 and v2.
@@ -84,7 +84,7 @@ def write_first(cgroup: str, values: Mapping[str, object]) -> None:
 
 
 def limits_below(cgroup: str) -> list[CgroupLimits]:
-    """Returns the limits on memory and CPU of each cgroup directly below that has a process. A quota counts without one too."""
+    """Returns the limits on memory and CPU of each cgroup directly below that has a process. A quota also counts without one."""
 
     def numbers(*names: str) -> dict[str, int]:
         tops = [top for root in roots() for name in names if (top := root / cgroup.lstrip("/") / name).exists()]
@@ -109,7 +109,7 @@ def move_into(cgroup: str, pid: int) -> None:
 
 
 def missing_limits(cgroup: str, limits: CgroupLimits, *, pid: int = 0) -> list[str]:
-    """Returns the names of the limits that the kernel does not hold. A stricter limit counts: the kernel rounds memory down.
+    """Returns the names of the limits that the kernel does not enforce. A stricter one counts: the kernel rounds memory down.
 
     With ``pid``, only the hierarchies count in which that process is in the cgroup.
     """
@@ -118,8 +118,8 @@ def missing_limits(cgroup: str, limits: CgroupLimits, *, pid: int = 0) -> list[s
         places = [place for place in places if str(pid) in _read(place / "cgroup.procs").split()]
 
     def holds(most: int, *names: str) -> bool:
-        found = (_number(place / name) for name in names for place in places)
-        return any(number is not None and number <= most for number in found)
+        numbers = (_number(place / name) for name in names for place in places)
+        return any(number is not None and number <= most for number in numbers)
 
     held = {
         "memory": not limits.memory_bytes or holds(limits.memory_bytes, *_MEMORY),
@@ -131,7 +131,7 @@ def missing_limits(cgroup: str, limits: CgroupLimits, *, pid: int = 0) -> list[s
 
 
 def _make(root: Path, cgroup: str) -> Path:
-    """In v2 a cgroup has a controller's files only if each cgroup above passes that controller on."""
+    """Makes a cgroup, and enables the controllers in each one above it. In v2 it gets their files only then."""
     directory = root
     for part in Path(cgroup.lstrip("/")).parts:
         for controller in ("memory", "pids", "cpu"):

@@ -4,7 +4,7 @@ Each plugin is a program that reads its configuration from stdin and answers on 
 network namespace, and backwards, with what they answered, they detach it. They are ``bridge`` (an address on the bridge, and the
 way out through this machine), ``portmap`` (published ports) and ``firewall`` (lets the traffic pass).
 
-What is on a bridge reaches all that is there, so this is for machines without nftables. On others each namespace has a link of
+All containers on a bridge can reach each other, so this is for machines without nftables. On others each namespace has a link of
 its own (:mod:`veil.runtime.machine.links`), with an address of the same subnet.
 
 Source: Container Network Interface specification 0.4.0.
@@ -32,14 +32,14 @@ ADDRESSES = "addresses"
 
 PLUGIN_TIMEOUT_S = 30.0
 ANY_PORT = (PortMapping(host_port=1, container_port=1, protocol="tcp"),)
-"""``portmap`` takes back all that a container published, whichever ports it is told, and nothing when it is told none."""
+"""If ``portmap`` is given any port, it removes all that a container published. Given none, it removes nothing."""
 AT_ONCE = 2
 """Plugins wait for each other at the locks of iptables and of addresses: more at a time are not faster."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Attachment:
-    """What attaching gave: needed to detach."""
+    """Holds the result of attaching, which detaching needs."""
 
     address: str
     """The address is IPv4, without a prefix."""
@@ -49,7 +49,7 @@ class Attachment:
 
 
 class Plugins:
-    """A chain of plugins, by their configurations. ``name`` is the network's: ``leases`` are the addresses that it gave."""
+    """A chain of plugins, by their configurations. ``name`` is the network's name, and ``leases`` has its addresses."""
 
     def __init__(self, configurations: Mapping[str, Mapping[str, Any]], *, name: str, directory: Path, leases: Leases) -> None:
         self._configurations = configurations
@@ -68,7 +68,7 @@ class Plugins:
             )
 
     async def attach(self, id: str, namespace: Path, ports: Sequence[PortMapping], *, own: bool = False) -> Attachment:
-        """Give ``namespace`` an address. Not to be repeated without :meth:`detach`. Raises ContainerFailed, NotFound."""
+        """Gives ``namespace`` an address. Call :meth:`detach` before repeating it. Raises ContainerFailed, NotFound."""
         self.check()
         result: dict[str, Any] | None = None
         async with self._turns:
@@ -87,21 +87,19 @@ class Plugins:
     async def detach(
         self, id: str, namespace: Path | None, ports: Sequence[PortMapping], result: Mapping[str, Any] | None
     ) -> None:
-        """Takes back all that attaching made; nothing there = done.
+        """Removes whatever attaching has made. Raises ContainerFailed, NotFound.
 
-        ``namespace`` None: it is gone. Raises ContainerFailed, NotFound.
-
-        ``result`` None: attaching was cut short, and it is unknown how far it came.
+        ``namespace`` is None if it is gone. ``result`` is None if attaching was interrupted at an unknown point.
         """
         self.check()
         if result is None:
-            ports, result = ports or ANY_PORT, await asyncio.to_thread(self._begun, id)
+            ports, result = ports or ANY_PORT, await asyncio.to_thread(self._partial_result, id)
         async with self._turns:
             for plugin in reversed([*self._configurations]):
                 await self._run(plugin, "DEL", id, namespace, ports, result)
 
-    def _begun(self, id: str) -> dict[str, Any] | None:
-        """What ``firewall`` needs to know the rules of an address that ``host-local`` gave."""
+    def _partial_result(self, id: str) -> dict[str, Any] | None:
+        """Returns a result with the addresses that ``host-local`` gave to ``id``, by which ``firewall`` finds its rules."""
         ips = [{"version": "4", "address": f"{address}/32"} for address in self._leases.held_by(id)]
         return {"cniVersion": VERSION, "ips": ips} if ips else None
 
@@ -133,7 +131,7 @@ class Plugins:
         output = await self._ask(plugin, command, json.dumps(configuration).encode(), variables)
         return _document(output) if output.strip() else None
 
-    async def _ask(self, plugin: str, command: str, given: bytes, variables: Mapping[str, str]) -> bytes:
+    async def _ask(self, plugin: str, command: str, stdin: bytes, variables: Mapping[str, str]) -> bytes:
         process = await subprocesses.start(
             str(self._directory / plugin),
             stdin=asyncio.subprocess.PIPE,
@@ -142,15 +140,15 @@ class Plugins:
             env=dict(variables),
         )
         try:
-            output, complaint = await subprocesses.finish(process, given, deadline_s=PLUGIN_TIMEOUT_S)
+            output, complaint = await subprocesses.finish(process, stdin, deadline_s=PLUGIN_TIMEOUT_S)
         except TimeoutError as error:
             raise ContainerFailed(
                 f"CNI plugin {plugin} {command} took over {PLUGIN_TIMEOUT_S:.0f} s",
                 hint="another program may hold the lock of iptables",
             ) from error
         if process.returncode:
-            words = str((_document(output) or {}).get("msg") or complaint.decode(errors="replace").strip() or "no output")
-            raise ContainerFailed(f"CNI plugin {plugin} {command}: {words}", hint="see the machine's interfaces and iptables")
+            reason = str((_document(output) or {}).get("msg") or complaint.decode(errors="replace").strip() or "no output")
+            raise ContainerFailed(f"CNI plugin {plugin} {command}: {reason}", hint="see the machine's interfaces and iptables")
         return output
 
 
@@ -180,7 +178,7 @@ def _addresses(home: Path, subnet: IPv4Network) -> dict[str, Any]:
 
 
 async def remove_interface(name: str) -> None:
-    """Removes a network interface. Not there = done."""
+    """Removes a network interface, if it exists."""
     if name not in dict(socket.if_nameindex()).values():
         return
     quiet = asyncio.subprocess.DEVNULL

@@ -1,8 +1,8 @@
 """Starts processes that outlive their starter, and recognises them later.
 
-A detached process has its own session and is nobody's child here, so that the death of the starter, by whatever signal, is no
-event for it, and the starter has nothing to reap. Before it becomes the program it writes its own line of ``/proc/<pid>/stat``
-to a record file: pid and start time together name a process for as long as the machine is up, whereas a pid alone is reused.
+A detached process has its own session and is not the starter's child. So the starter's death, by whatever signal, does not affect
+it, and the starter has nothing to reap. Before it becomes the program it writes its own line of ``/proc/<pid>/stat`` to a record
+file: pid and start time together name a process for as long as the machine is up, whereas a pid alone is reused.
 """
 
 import asyncio
@@ -25,7 +25,7 @@ _RECORD_SELF = 'read -r line < /proc/$$/stat && printf "%s\\n" "$line" > "$0" &&
 
 @dataclass(frozen=True, slots=True)
 class ProcessId:
-    """One process, for good: a pid and the clock tick at which it started."""
+    """Identifies one process unambiguously, by its pid and the clock tick at which it started."""
 
     pid: int
     start_ticks: int
@@ -37,7 +37,7 @@ class ProcessId:
         return seen == self and _state(line) not in "ZX"
 
     def send(self, number: int) -> bool:
-        """Send a signal; False if the process is gone. The pidfd closes the gap between the check and the signal."""
+        """Sends a signal; False if the process is gone. The pidfd closes the gap between the check and the signal."""
         fd = self._pidfd()
         if fd is None:
             return False
@@ -50,7 +50,7 @@ class ProcessId:
         return True
 
     async def wait_gone(self) -> None:
-        """Return once the process is no longer alive."""
+        """Returns once the process is no longer alive."""
         fd = self._pidfd()
         if fd is None:
             return
@@ -85,7 +85,7 @@ class ProcessId:
 
 
 def parse_stat(line: str) -> ProcessId | None:
-    """Read a line of ``/proc/<pid>/stat`` (proc(5)); None if it is not a whole one."""
+    """Reads a line of ``/proc/<pid>/stat`` (proc(5)); None if it is not a whole one."""
     head, separator, tail = line.rpartition(") ")
     fields = tail.split()
     if not separator or not line.endswith("\n") or len(fields) < 20:
@@ -107,14 +107,14 @@ def read_record(record: Path) -> ProcessId | None:
 def children_of(parent: ProcessId) -> set[ProcessId]:
     """Returns the children that a process has now."""
     lines = [_read(path) for path in Path("/proc").glob("[0-9]*/stat")]
-    of_it = (line for line in lines if line.rpartition(") ")[2].split()[1:2] == [str(parent.pid)])
-    return {child for line in of_it if (child := parse_stat(line)) is not None}
+    child_lines = (line for line in lines if line.rpartition(") ")[2].split()[1:2] == [str(parent.pid)])
+    return {child for line in child_lines if (child := parse_stat(line)) is not None}
 
 
 def kill_session(leader: ProcessId) -> None:
-    """Kill what a leader that is gone left in its session.
+    """Kills the processes that an ended leader has left in its session.
 
-    The kernel gives a pid to nobody as long as it names a session: if someone else has it, the session is empty.
+    The kernel does not reuse a pid while it names a session. So if another process has that pid, the session is empty.
     """
     if parse_stat(_read(Path(f"/proc/{leader.pid}/stat"))) not in (leader, None):
         return
@@ -133,7 +133,7 @@ async def spawn(
     stdout: Path,
     stderr: Path,
 ) -> ProcessId:
-    """Start ``command`` detached, its output appended to files, and wait until ``record`` names it.
+    """Starts ``command`` detached, with its output appended to files, and waits until ``record`` names it.
 
     Raises ContainerFailed when it does not come up.
     """
@@ -145,11 +145,11 @@ async def spawn(
 
 
 async def recorded(record: Path, *, unless_gone: ProcessId | None = None) -> ProcessId | None:
-    """Wait until ``record`` names a process; None if that takes too long or ``unless_gone`` ends before it does."""
+    """Waits until ``record`` names a process; None if that takes too long or ``unless_gone`` ends before it does."""
     try:
         async with asyncio.timeout(SPAWN_DEADLINE_S):
             while (process := read_record(record)) is None and (unless_gone is None or unless_gone.alive()):  # noqa: ASYNC110
-                await asyncio.sleep(_POLL_S)  # the writer is nobody's child: there is nothing to wait on
+                await asyncio.sleep(_POLL_S)  # the writer is not our child: there is nothing to wait on
     except TimeoutError:
         return None
     return process

@@ -1,4 +1,4 @@
-"""Counts and removes directory trees that a container fills, which may be out to break the process that does so.
+"""Counts and removes directory trees that a container fills. The container may build them to break the process that counts.
 
 Directories are opened one from the other by name, without following links: no path gets too long, and nothing outside is counted
 by exchanging a directory for a link. A tree that cannot be counted within the limits takes UNCOUNTABLE, which is more than any
@@ -18,12 +18,12 @@ ENTRIES_MAX = 1 << 20
 """How many files and directories are counted at most: some seconds' work."""
 
 OPEN_MAX = 256
-"""How many directories may be open at a time: one for each level at which more than one has to be gone into."""
+"""How many directories may be open at a time: one for each level at which a further subdirectory waits."""
 
 UNCOUNTABLE = 1 << 62
 
 FILE_LEAST_BYTES = 4096
-"""What files take on average at least, whatever is in them: a disk also runs out of inodes, and has one for each 4 to 16 KiB."""
+"""Files count as at least this size on average, because a disk also runs out of inodes: it has one for each 4 to 16 KiB."""
 
 _BLOCK_BYTES = 512
 """st_blocks counts in this unit, whatever the file system's own blocks are."""
@@ -36,30 +36,30 @@ def with_inodes(size_bytes: int, inodes: int) -> int:
 
 
 def tree_bytes(root: Path, *, inodes_count: bool = False, holes_count: bool = False) -> int:
-    """Returns what everything below ``root`` takes, hard links once, as far as it can be looked at. Nothing there = 0. Blocks.
+    """Returns the bytes of all that can be read below ``root``, with hard links counted once; 0 if it is missing. Blocks.
 
-    ``inodes_count``: as :func:`with_inodes` says. ``holes_count``: as if each file were written anew at its full length.
+    With ``inodes_count``, :func:`with_inodes` applies. With ``holes_count``, a sparse file counts at its full length.
     """
     total, entries, inodes, linked = 0, 0, 0, set[tuple[int, int]]()
-    for found in _walk(root):
+    for status in _walk(root):
         entries += 1
-        if found is None or entries > ENTRIES_MAX:
+        if status is None or entries > ENTRIES_MAX:
             return UNCOUNTABLE
-        if found.st_nlink > 1:
-            linked_as = (found.st_dev, found.st_ino)
+        if status.st_nlink > 1:
+            linked_as = (status.st_dev, status.st_ino)
             if linked_as in linked:
                 continue
             linked.add(linked_as)
-        if holes_count and stat.S_ISREG(found.st_mode):
-            total += -(-found.st_size // FILE_LEAST_BYTES) * FILE_LEAST_BYTES
+        if holes_count and stat.S_ISREG(status.st_mode):
+            total += -(-status.st_size // FILE_LEAST_BYTES) * FILE_LEAST_BYTES
         else:
-            total += found.st_blocks * _BLOCK_BYTES
+            total += status.st_blocks * _BLOCK_BYTES
         inodes += 1
     return with_inodes(total, inodes) if inodes_count else total
 
 
 def remove_tree(root: Path) -> None:
-    """Removes a tree, however deep: Python's own way calls itself for each level and gives up after some hundred. Blocks."""
+    """Removes a tree, however deep: ``shutil.rmtree`` is recursive, and gives up after some hundred levels. Blocks."""
     with contextlib.suppress(RecursionError):
         shutil.rmtree(root, ignore_errors=True)
     if root.exists():
@@ -67,7 +67,7 @@ def remove_tree(root: Path) -> None:
 
 
 def _walk(root: Path) -> Iterator[os.stat_result | None]:
-    """Everything below, in no order; None when too many directories would have to be open."""
+    """Yields the status of everything below ``root``, in no order, and None when too many directories would have to be open."""
     stack: list[tuple[int, list[str]]] = []
     try:
         handle = _open(str(root), None)
@@ -75,8 +75,8 @@ def _walk(root: Path) -> Iterator[os.stat_result | None]:
             if handle is not None:
                 below: list[str] = []
                 stack.append((handle, below))
-                for name, found, is_directory in _entries(handle):
-                    yield found
+                for name, status, is_directory in _entries(handle):
+                    yield status
                     if is_directory:
                         below.append(name)
             parent, waiting = stack[-1]
@@ -108,7 +108,7 @@ def _entries(handle: int) -> Iterator[tuple[str, os.stat_result, bool]]:
     with os.scandir(handle) as listed:
         for entry in listed:
             try:
-                found = entry.stat(follow_symlinks=False)
+                status = entry.stat(follow_symlinks=False)
             except OSError:
                 continue
-            yield entry.name, found, entry.is_dir(follow_symlinks=False)
+            yield entry.name, status, entry.is_dir(follow_symlinks=False)

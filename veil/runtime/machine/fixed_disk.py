@@ -36,7 +36,7 @@ _MAP, _EXTENT = struct.Struct("=QQIII4x"), struct.Struct("=QQQ16xI12x")
 
 
 class FixedDisk:
-    """Is the file system at ``point``, whose file lies beside it. Sizes are whole MiB. Methods block, and raise OSError."""
+    """Manages the file system at ``point``, whose file lies beside it. Sizes are whole MiB. Methods block, and raise OSError."""
 
     def __init__(self, point: Path) -> None:
         self.point = point
@@ -191,14 +191,17 @@ def _allocate(path: Path, length: int, *, holes: list[tuple[int, int]]) -> None:
 
 
 def _fallocate(handle: int, mode: int, start: int, end: int) -> None:
-    """Unlike posix_fallocate, this never falls back to writing, which would race with the mounted file system."""
+    """Calls fallocate(2).
+
+    Unlike posix_fallocate, it never falls back to writing, which would race with the mounted file system.
+    """
     libc.call("fallocate", handle, mode, ctypes.c_int64(start), ctypes.c_int64(end - start))
 
 
 def _run(program: str, *arguments: str | Path) -> str:
     if (path := shutil.which(program, path=search_path())) is None:
         raise OSError(errno.ENOENT, f"{program} is not installed")
-    done = subprocesses.run([path, *map(str, arguments)], capture_output=True, text=True, errors="replace", check=False)
-    if done.returncode:
-        raise OSError(errno.EIO, done.stderr.strip().partition("\n")[0] or f"{program} ended with {done.returncode}")
-    return str(done.stdout)
+    result = subprocesses.run([path, *map(str, arguments)], capture_output=True, text=True, errors="replace", check=False)
+    if result.returncode:
+        raise OSError(errno.EIO, result.stderr.strip().partition("\n")[0] or f"{program} ended with {result.returncode}")
+    return str(result.stdout)

@@ -1,9 +1,9 @@
 """Makes this machine pass on Instances' packets where other programs' rules would keep them back.
 
-Docker has iptables drop whatever it does not know itself, and ufw what comes to the machine. firewalld refuses, by rules of its
-own, what comes from no zone that it trusts. What instances may send is judged before, by nftables, so all their addresses pass
-there, and reach the machine's ports that are for them. Where one of these is missing, it keeps nothing back. Source: iptables(8),
-firewall-cmd(1), ip-sysctl.
+Docker makes iptables drop whatever Docker does not know, and ufw makes it drop what comes to the machine. firewalld refuses, by
+rules of its own, what comes from no trusted zone. Veil's nftables rules have already judged what instances may send. So the rules
+here let all their addresses pass, and reach the machine's ports that are meant for them. A program that is missing blocks
+nothing. Source: iptables(8), firewall-cmd(1), ip-sysctl.
 """
 
 import asyncio
@@ -39,7 +39,7 @@ async def let_pass(subnet: IPv4Network, ports: Collection[int]) -> None:
 
 
 async def let_pass_no_more(subnet: IPv4Network, ports: Collection[int]) -> None:
-    """Removes the rules of :func:`let_pass`. Not there = done."""
+    """Removes the rules of :func:`let_pass`, if they are there."""
     for rule in _rules(subnet, ports):
         while await _iptables("-C", *rule) and await _iptables("-D", *rule):  # a restored dump can double them
             continue
@@ -60,17 +60,17 @@ def forward_packets() -> None:
 
 
 def lead_localhost(interface: str) -> None:
-    """Lets this machine's 127.0.0.1 lead to ``interface``, where a rule says so. Gone = done."""
+    """Lets this machine's 127.0.0.1 lead to ``interface``, where a rule says so. A missing interface is no error."""
     _set(f"ipv4/conf/{interface}/route_localnet", b"1")
 
 
 def answer_for_others(interface: str) -> None:
-    """Answers ARP on ``interface`` for addresses behind other interfaces, so that their packets come here. Gone = done."""
+    """Answers ARP on ``interface``, if it exists, for addresses behind other interfaces, so that their packets come here."""
     _set(f"ipv4/conf/{interface}/proxy_arp", b"1")
 
 
 def ignore_routers(interface: str) -> None:
-    """Keeps what is behind ``interface`` from giving this machine IPv6 routes. Gone, or without IPv6 = done."""
+    """Keeps what is behind ``interface`` from giving this machine IPv6 routes. Does nothing without that interface or IPv6."""
     _set(f"ipv6/conf/{interface}/accept_ra", b"0")
 
 
@@ -87,7 +87,7 @@ def _rules(subnet: IPv4Network, ports: Collection[int]) -> list[list[str]]:
 
 
 async def _zones() -> str:
-    """The rules by which firewalld tells zones apart; empty where it has none. firewall-cmd would take half a second."""
+    """Returns firewalld's rules for its zones; empty if it has none. It asks nft, as firewall-cmd takes half a second."""
     if not may_have_table(_FIREWALLD):
         return ""
     return await _ask("nft", "list", "chain", "inet", _FIREWALLD, "filter_FORWARD_ZONES") or ""
@@ -99,8 +99,10 @@ async def _iptables(*arguments: str) -> bool:
 
 
 async def _ask(*command: str) -> str | None:
-    """What it prints; None when it was not done. What it complains of is no news: that a rule is not there, or that there are no
-    rules at all."""
+    """Runs a command and returns its output; None if it fails or is not installed.
+
+    Its errors are dropped: they only say that a rule is missing, or that there are no rules.
+    """
     pipe, quiet = asyncio.subprocess.PIPE, asyncio.subprocess.DEVNULL
     try:
         process = await subprocesses.start(*command, stdout=pipe, stderr=quiet)

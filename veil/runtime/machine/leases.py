@@ -1,4 +1,4 @@
-"""Gives out the addresses of a subnet, and remembers in files who has which.
+"""Gives out the addresses of a subnet, and records in files which container has which.
 
 The files are those of the CNI plugin ``host-local``, which gives addresses of the same subnet to what is on a bridge: one for
 each address that is taken, one with the address that was given last, and a lock. Source: host-local's ``backend/disk``.
@@ -52,18 +52,18 @@ class Leases:
         )
 
     def give_back(self, id: str) -> None:
-        """Frees the addresses of ``id``. None there = done. Raises OSError."""
+        """Frees the addresses of ``id``, if it has any. Raises OSError."""
         for address in self.held_by(id):
             (self._directory / address).unlink(missing_ok=True)
 
     def held_by(self, id: str) -> list[str]:
         """Returns the addresses that ``id`` has."""
-        found = []
+        addresses = []
         for path in self._directory.glob("*.*.*.*"):
             with contextlib.suppress(FileNotFoundError):  # another's, which was given back meanwhile
                 if path.read_bytes().split()[:1] == [id.encode()]:
-                    found.append(path.name)
-        return found
+                    addresses.append(path.name)
+        return addresses
 
     def _after(self, last: bytes, *, own: bool) -> Iterator[IPv4Address]:
         first, end = int(self._subnet.network_address) + 2, int(self._subnet.broadcast_address)

@@ -20,7 +20,7 @@ KILL_DEADLINE_S = 10.0
 
 
 def kill_all(processes: Sequence[ProcessId]) -> None:
-    """Kill and wait until they are gone (zombies are: reaping them is their parent's work)."""
+    """Kills processes and waits until they are gone. A zombie counts as gone: its parent has to reap it."""
     for process in processes:
         process.send(signal.SIGKILL)
     for process in processes:
@@ -67,7 +67,7 @@ def overlay_works(probe: Path) -> bool:
 
 
 def _cgroups(parent: str) -> list[Path]:
-    """All cgroups at and below ``parent`` in every hierarchy, the lowest first. They may go while this looks."""
+    """Returns all cgroups at and below ``parent`` in every hierarchy, the lowest first. Some may disappear meanwhile."""
     tops = [root / parent.lstrip("/") for root in cgroup_roots()]
     return [Path(path) for top in tops for path, _, _ in os.walk(top, topdown=False)]
 

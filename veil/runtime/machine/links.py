@@ -59,7 +59,7 @@ class Links:
         self._making, self._removing = asyncio.Semaphore(AT_ONCE), asyncio.Semaphore(AT_ONCE)  # noqa: TID251 - namespaces take turns before they attach
 
     async def attach(self, id: str, namespace: Path, ports: Sequence[PortMapping], *, own: bool = False) -> Attachment:
-        """Gives ``namespace`` an address. Not to be repeated without :meth:`detach`. Raises ContainerFailed."""
+        """Gives ``namespace`` an address. Call :meth:`detach` before repeating it. Raises ContainerFailed."""
         name = f"veth{secrets.token_hex(4)}"
         try:
             async with self._making:
@@ -81,9 +81,9 @@ class Links:
     async def detach(
         self, id: str, namespace: Path | None, ports: Sequence[PortMapping], result: Mapping[str, Any] | None
     ) -> None:
-        """Takes back all that attaching made, however far it came; nothing there = done. Raises ContainerFailed.
+        """Removes whatever attaching has made, however far it came. Raises ContainerFailed.
 
-        ``namespace`` None: it is gone, and its link with it.
+        ``namespace`` is None if it is gone, and its link with it.
         """
         try:
             async with self._removing:
@@ -104,19 +104,25 @@ class Links:
     ) -> tuple[IPv4Address, IPv4Network]:
         address, subnet = self._take(id, block, own=own)
         forward_packets()
-        with _routing() as machine, in_namespace(namespace, _routing) as inside, namespace.open("rb", buffering=0) as opened:
-            outer = _index(ask(machine, _pair(name, opened.fileno()), _about(name)))
+        with (
+            _route_socket() as machine,
+            in_namespace(namespace, _route_socket) as inside,
+            namespace.open("rb", buffering=0) as opened,
+        ):
+            outer = _index(ask(machine, _pair(name, opened.fileno()), _get_link_request(name)))
             ignore_routers(name)
             if has_ports:
                 lead_localhost(name)
-            inner = _index(ask(inside, _about(INTERFACE)))
+            inner = _index(ask(inside, _get_link_request(INTERFACE)))
             ask(machine, _up(outer), _address(outer, self._gateway), _route(outer, IPv4Network(address), _SCOPE_HOST))
-            ask(inside, *self._inner_end(inner, address, subnet), _about(INTERFACE))
-            ask(machine, _about(name))  # the end that was up first drops packets until the kernel has looked at it again
+            ask(inside, *self._inner_end(inner, address, subnet), _get_link_request(INTERFACE))
+            ask(
+                machine, _get_link_request(name)
+            )  # the end that was up first drops packets until the kernel has looked at it again
         return address, subnet
 
     def _inner_end(self, index: int, address: IPv4Address, subnet: IPv4Network) -> list[NetlinkMessage]:
-        """Only the gateway is on the link: all else, the subnet too, is reached through it."""
+        """Returns the requests that set up the container's end. It reaches everything through the gateway, the subnet too."""
         via, source = attribute(_RTA_GATEWAY, self._gateway.packed), attribute(_RTA_PREFSRC, address.packed)
         more = attribute(_IFA_BROADCAST, subnet.broadcast_address.packed) + attribute(_IFA_FLAGS, _IFA_F_NOPREFIXROUTE)
         return [
@@ -128,9 +134,9 @@ class Links:
         ]
 
     def _detach(self, id: str, namespace: Path | None) -> None:
-        """The address is free only when no route leads to it."""
+        """Deletes the link, and only then frees the address, so that no route leads to a free address."""
         if namespace is not None:
-            with in_namespace(namespace, _routing) as inside:
+            with in_namespace(namespace, _route_socket) as inside:
                 try:
                     ask(inside, NetlinkMessage(_DELETE_LINK, _named(INTERFACE)))
                 except OSError as error:
@@ -143,13 +149,13 @@ async def put_address_first(namespace: Path, first: IPv4Address, link: IPv4Addre
     """Makes ``first`` the address that programs find on their interface and send from. ``link`` stays second. Raises OSError."""
 
     def change() -> None:
-        with in_namespace(namespace, _routing) as inside:
-            index = _index(ask(inside, _about(INTERFACE)))
+        with in_namespace(namespace, _route_socket) as inside:
+            index = _index(ask(inside, _get_link_request(INTERFACE)))
             via = attribute(_RTA_GATEWAY, gateway.packed) + attribute(_RTA_PREFSRC, first.packed)
             ask(
                 inside,
                 NetlinkMessage(_DELETE_ADDRESS, _address(index, link).body),  # and all routes with it
-                *(_address(index, one) for one in dict.fromkeys((first, link))),
+                *(_address(index, address) for address in dict.fromkeys((first, link))),
                 _route(index, IPv4Network(gateway), _SCOPE_LINK),
                 _route(index, IPv4Network("0.0.0.0/0"), _SCOPE_UNIVERSE, via),
             )
@@ -157,7 +163,7 @@ async def put_address_first(namespace: Path, first: IPv4Address, link: IPv4Addre
     await to_the_end(change, f"address in {namespace}")
 
 
-def _routing() -> socket.socket:
+def _route_socket() -> socket.socket:
     return open_socket(socket.NETLINK_ROUTE)
 
 
@@ -165,7 +171,7 @@ def _named(name: str, index: int = 0) -> bytes:
     return _LINK.pack(index, 0, 0) + attribute(_IFLA_IFNAME, name)
 
 
-def _about(name: str) -> NetlinkMessage:
+def _get_link_request(name: str) -> NetlinkMessage:
     return NetlinkMessage(_GET_LINK, _named(name))
 
 
@@ -174,7 +180,9 @@ def _index(answers: Sequence[NetlinkMessage]) -> int:
 
 
 def _pair(name: str, namespace: int) -> NetlinkMessage:
-    """Each end has the one queue that it uses; the kernel would make one for each processor, and wait while it takes them away.
+    """Returns the request that makes a veth pair.
+
+    Each end has the one queue that it uses; the kernel would make one for each processor, and wait while it takes them away.
 
     The machine's end is given its hardware address, because udev replaces one that the kernel chose, perhaps after the container
     has learnt it. It is given a random index too: a container can read that, and the kernel's would count the machine's links.

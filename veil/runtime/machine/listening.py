@@ -20,9 +20,9 @@ def listening_at(kernel: socket.socket, address: str) -> frozenset[tuple[int, in
     """Returns protocol and port of each listener that is bound to ``address`` or to all addresses. Raises OSError."""
     packed = socket.inet_aton(address)
     return frozenset(
-        (protocol, int.from_bytes(one.body[4:6]))
-        for family, own in ((socket.AF_INET, packed + bytes(12)), (socket.AF_INET6, _MAPPED + packed))
+        (protocol, int.from_bytes(answer.body[4:6]))
+        for family, bound_address in ((socket.AF_INET, packed + bytes(12)), (socket.AF_INET6, _MAPPED + packed))
         for protocol, states in _STATES.items()
-        for one in ask(kernel, NetlinkMessage(_BY_FAMILY, struct.pack("=BB2xI48x", family, protocol, states), DUMP))
-        if one.body[8:24] in (own, bytes(16), _MAPPED + bytes(4))
+        for answer in ask(kernel, NetlinkMessage(_BY_FAMILY, struct.pack("=BB2xI48x", family, protocol, states), DUMP))
+        if answer.body[8:24] in (bound_address, bytes(16), _MAPPED + bytes(4))
     )

@@ -25,12 +25,12 @@ def mounts() -> list[tuple[Path, str]]:
 
 
 def _listed() -> list[tuple[str, str]]:
-    found = []
+    entries = []
     for line in Path("/proc/self/mountinfo").read_text().splitlines():
         head, _, tail = line.partition(" - ")
         point = head.split()[4].encode().decode("unicode_escape").encode("latin-1").decode(errors="surrogateescape")
-        found.append((point, tail.split()[0]))
-    return found
+        entries.append((point, tail.split()[0]))
+    return entries
 
 
 def is_mounted_anywhere(name: str) -> bool:

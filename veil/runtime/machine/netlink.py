@@ -46,7 +46,7 @@ def ask(kernel: socket.socket, *requests: NetlinkMessage) -> list[NetlinkMessage
     changed while it was read.
     """
     kernel.send(b"".join(map(_packed, requests)))
-    waiting = sum(bool(one.flags & ACK or one.flags & DUMP == DUMP) for one in requests)
+    waiting = sum(bool(request.flags & ACK or request.flags & DUMP == DUMP) for request in requests)
     answers, is_whole = [], True
     while waiting:
         for message in messages(kernel.recv(BUFFER_BYTES)):
@@ -82,12 +82,12 @@ def attribute(kind: int, value: bytes | str | int) -> bytes:
 
 def attributes(packed: bytes) -> dict[int, bytes]:
     """Returns the values of attributes, by their kinds."""
-    found, at = {}, 0
-    while at + _ATTRIBUTE.size <= len(packed):
-        length, kind = _ATTRIBUTE.unpack_from(packed, at)
-        found[kind] = packed[at + _ATTRIBUTE.size : at + length]
-        at += max(_ATTRIBUTE.size, _aligned(length))
-    return found
+    values, offset = {}, 0
+    while offset + _ATTRIBUTE.size <= len(packed):
+        length, kind = _ATTRIBUTE.unpack_from(packed, offset)
+        values[kind] = packed[offset + _ATTRIBUTE.size : offset + length]
+        offset += max(_ATTRIBUTE.size, _aligned(length))
+    return values
 
 
 def _packed(request: NetlinkMessage) -> bytes:

@@ -34,9 +34,9 @@ T = TypeVar("T")
 
 def tcp_socket() -> socket.socket:
     """Returns a TCP socket (IPv4, non-blocking, not connected) in this process's network."""
-    made = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
-    made.setblocking(False)
-    return made
+    new_socket = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
+    new_socket.setblocking(False)
+    return new_socket
 
 
 def tcp_socket_of(pid: int) -> socket.socket:
@@ -85,8 +85,8 @@ def make_namespace(path: Path) -> None:
         log.info("network %s belongs to the machine's root: %s", path, error)
         _set_up(path, lambda: libc.call("unshare", _CLONE_NEWNET))
         return
-    with process_inside("--net") as pid, Path(f"/proc/{pid}/ns/net").open("rb") as made:
-        _set_up(path, lambda: libc.call("setns", made.fileno(), _CLONE_NEWNET))
+    with process_inside("--net") as pid, Path(f"/proc/{pid}/ns/net").open("rb") as namespace:
+        _set_up(path, lambda: libc.call("setns", namespace.fileno(), _CLONE_NEWNET))
 
 
 def _set_up(path: Path, enter: Callable[[], object]) -> None:
@@ -118,13 +118,13 @@ async def to_the_end(work: Callable[[], T], name: str) -> T:
 
 def in_new_thread(make: Callable[[], T], name: str) -> Future[T]:
     """Starts ``make`` in a thread that nothing else runs in, and that begins in the network of its caller."""
-    made: Future[T] = Future()
+    future: Future[T] = Future()
 
     def run() -> None:
         try:
-            made.set_result(make())
+            future.set_result(make())
         except BaseException as error:  # noqa: BLE001 - handed to the thread that waits
-            made.set_exception(error)
+            future.set_exception(error)
 
     Thread(target=run, name=name, daemon=True).start()
-    return made
+    return future

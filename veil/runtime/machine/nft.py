@@ -1,10 +1,11 @@
 """Keeps one table of nftables with exactly the given rules, beside the tables of other programs.
 
-A table's name ends in the digest of its rules. So who comes later, after a restart too, sees whether the right one is there. New
-rules are a new table, which is whole before the old one goes: where one transaction replaces a table, packets that are under way
-meet old rules with sets that are empty already, and get through.
+A table's name ends in the digest of its rules. So the node can see later, also after a restart, whether the right table is there.
+New rules are a new table, which is whole before the old one goes: where one transaction replaces a table, packets that are under
+way meet old rules with sets that are empty already, and get through.
 
-Others remove tables as well: ``nft flush ruleset`` is the first line of Debian's /etc/nftables.conf. The kernel tells of it.
+Others remove tables as well: ``nft flush ruleset`` is the first line of Debian's /etc/nftables.conf. The kernel reports each
+removal.
 
 The program ``nft`` translates the rules. Tables are listed and deleted by netlink, so new rules cost one process.
 Source: nft(8), linux/netfilter/nfnetlink.h, linux/netfilter/nf_tables.h.
@@ -31,7 +32,7 @@ PROGRAM = "nft"
 DEADLINE_S = 30.0
 
 LISTINGS_MAX = 10
-"""How often the tables are listed when other programs change rules in just those microseconds."""
+"""How often a listing of the tables is tried, if other programs change rules during it."""
 
 _NEEDS = "the kernel needs nf_tables with fib, nat and reject: modprobe nft_fib_inet"
 
@@ -64,31 +65,31 @@ class FirewallTable:
         """
         name = self._wanted = self._prefix + hashlib.sha256(rules.encode()).hexdigest()[:16]
         with _netfilter() as kernel:
-            there = self._there(kernel)
-            if name not in there:
+            present = self._own_tables(kernel)
+            if name not in present:
                 await _nft("-f", "-", given=f"table inet {name} {{\n{rules}}}\n")
             self._name = name
-            await _delete(kernel, there - {name})
-        return name not in there
+            await _delete(kernel, present - {name})
+        return name not in present
 
     async def elements(self, set: str) -> list[list[Any]]:
         """Returns what the kernel has put into a set of several fields. Raises NotFound, ContainerFailed."""
         listed = json.loads(await _nft("--json", "list", "set", "inet", self._name, set))["nftables"]
-        found = [element for one in listed for element in one.get("set", {}).get("elem", ())]
-        return [element.get("elem", element).get("val", element)["concat"] for element in found]
+        elements = [element for entry in listed for element in entry.get("set", {}).get("elem", ())]
+        return [element.get("elem", element).get("val", element)["concat"] for element in elements]
 
     async def remove(self) -> None:
-        """Removes the table. Not there = done. Raises NotFound, ContainerFailed."""
+        """Removes the table, if it is there. Raises NotFound, ContainerFailed."""
         with _netfilter() as kernel:
-            await _delete(kernel, self._there(kernel))
+            await _delete(kernel, self._own_tables(kernel))
 
     def names(self) -> set[str]:
         """Returns the names under which the kernel has the table; none without nftables, or the right to ask."""
         with contextlib.suppress(ContainerFailed, NotFound), _netfilter() as kernel:
-            return self._there(kernel)
+            return self._own_tables(kernel)
         return set()
 
-    def _there(self, kernel: socket.socket) -> set[str]:
+    def _own_tables(self, kernel: socket.socket) -> set[str]:
         return {name for name in _tables(kernel) if name.startswith(self._prefix)}
 
 
@@ -107,7 +108,7 @@ def may_have_table(name: str) -> bool:
 
 
 def _tables(kernel: socket.socket) -> set[str]:
-    """The kernel takes no lock for a list, so this does not wait. Raises OSError."""
+    """Returns the names of the ``inet`` tables. The kernel takes no lock for a list, so this does not wait. Raises OSError."""
     for _ in range(LISTINGS_MAX):
         with contextlib.suppress(InterruptedError):
             return set(map(_table_of, netlink.ask(kernel, NetlinkMessage(_GET_TABLE, _INET, netlink.DUMP))))
@@ -118,7 +119,7 @@ def _tables(kernel: socket.socket) -> set[str]:
 def _netfilter() -> Iterator[socket.socket]:
     """Yields a socket, and turns its OSError into NotFound or ContainerFailed.
 
-    A thread closes it that nobody waits for: that returns only when the kernel has freed deleted tables, after some 20 ms.
+    A background thread closes it, because closing returns only when the kernel has freed deleted tables, after some 20 ms.
     """
     try:
         kernel = netlink.open_socket(_NETLINK_NETFILTER)
@@ -162,8 +163,8 @@ async def _nft(*arguments: str, given: str = "") -> str:
     except TimeoutError as error:
         raise ContainerFailed(f"nft took over {DEADLINE_S:.0f} s", hint="is the machine overloaded?") from error
     if process.returncode:
-        said = (complaint.decode(errors="replace").strip() or "no output").splitlines()[0]
-        raise ContainerFailed(f"nft: {said}", hint=_NEEDS)
+        first_line = (complaint.decode(errors="replace").strip() or "no output").splitlines()[0]
+        raise ContainerFailed(f"nft: {first_line}", hint=_NEEDS)
     return output.decode()
 
 
@@ -188,7 +189,7 @@ class Removals:
                 received = await loop.sock_recv(self._socket, netlink.BUFFER_BYTES)
             except OSError:
                 return  # ENOBUFS: more than the buffer holds
-            if any(one.kind == _DELETE_TABLE and self._matters(_table_of(one)) for one in netlink.messages(received)):
+            if any(message.kind == _DELETE_TABLE and self._matters(_table_of(message)) for message in netlink.messages(received)):
                 return
 
     def close(self) -> None:

@@ -15,7 +15,8 @@ IDS = 1 << 20
 
 FIRST = 1 << 30
 """Id 0 inside is this id outside, on every machine: above what useradd gives people for their own containers (SUB_UID_MAX), in
-the part that systemd leaves to containers."""
+the part that systemd leaves to containers.
+"""
 
 _NS_GET_USERNS = 0xB701
 
@@ -43,7 +44,7 @@ def waiting_process(*wrapper: str) -> Iterator[int]:
         assert process.stderr is not None
         process.stdin.write(b"\n")
         process.stdin.flush()
-        if not process.stdout.read(1):  # it is there once it says what it was told
+        if not process.stdout.read(1):  # once `cat` echoes, it runs in the namespaces
             raise OSError(f"no user namespace: {process.stderr.read().decode(errors='replace').strip()}")
         yield process.pid
 

@@ -51,14 +51,14 @@ async def read_json(connection: ContainerdConnection, digest: str) -> dict[str, 
 
 
 async def label(connection: ContainerdConnection, digest: str, labels: Mapping[str, str]) -> None:
-    """Set labels: they are what containerd's garbage collector follows from blob to blob and to snapshots."""
+    """Sets labels, which containerd's garbage collector follows from blob to blob and to snapshots."""
     info = message("containerd.services.content.v1.Info")(digest=digest, labels=labels)
     mask = message("google.protobuf.FieldMask")(paths=[f"labels.{key}" for key in labels])
     await connection.call("content", "Update", info=info, update_mask=mask)
 
 
 async def keep(connection: ContainerdConnection, lease: str, id: str, kind: str) -> None:
-    """Put something that was there already under the lease too. ``kind``: ``content`` or ``snapshots/<snapshotter>``."""
+    """Adds an existing resource to the lease. ``kind`` is ``content`` or ``snapshots/<snapshotter>``."""
     resource = message("containerd.services.leases.v1.Resource")(id=id, type=kind)
     await connection.call("leases", "AddResource", id=lease, resource=resource)
 
@@ -72,9 +72,9 @@ async def write(
     labels: Mapping[str, str],
     lease: str,
 ) -> None:
-    """Store a blob; it is committed only if its size and digest are right. There already = nothing is read from ``chunks``.
+    """Stores a blob, and commits it only if its size and digest are right. If it is there already, ``chunks`` is not read.
 
-    What is there may be about to be collected: nobody may have kept it since an earlier pull failed. So it is put under the
+    A blob that is there may be about to be collected, if it is left over from a pull that failed. So it is put under the
     lease first and looked for afterwards; the collector holds a lock from its mark to its sweep. Raises DigestMismatch.
     """
     await keep(connection, lease, digest, "content")
@@ -88,10 +88,10 @@ async def write(
 async def _stream(
     connection: ContainerdConnection, digest: str, size_bytes: int, chunks: AsyncIterator[bytes], lease: str
 ) -> None:
-    """The write protocol: STAT and its answer first (a half-sent WRITE hides ALREADY_EXISTS), then drain to the end.
+    """Follows the write protocol: first STAT and its answer, because a half-sent WRITE hides ALREADY_EXISTS.
 
-    containerd answers COMMIT twice; a call whose answers are not all read never ends. The reference has the lease in its
-    name: two pulls of one blob do not lock each other out.
+    At the end it reads all answers: containerd answers COMMIT twice, and a call whose answers are not all read never ends. The
+    reference has the lease in its name: two pulls of one blob do not lock each other out.
     """
     call = connection.open("content", "Write", deadline_s=PULL_MAX_S, lease=lease)
     fields: dict[str, Any] = {"ref": f"{lease}-{digest}", "total": size_bytes, "expected": digest}
@@ -119,8 +119,8 @@ async def _stream(
         if not call.done():
             call.cancel()
     if await call.code() is not grpc.StatusCode.OK:
-        ended = grpc.aio.AioRpcError(await call.code(), grpc.aio.Metadata(), grpc.aio.Metadata(), await call.details())
-        raise translate(ended, "content.Write", connection.socket)
+        failure = grpc.aio.AioRpcError(await call.code(), grpc.aio.Metadata(), grpc.aio.Metadata(), await call.details())
+        raise translate(failure, "content.Write", connection.socket)
 
 
 def _mismatch(digest: str, got: str) -> DigestMismatch:

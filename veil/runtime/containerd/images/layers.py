@@ -1,6 +1,7 @@
 """Puts a container's writable layer into a directory of the caller's choice, whatever disk containerd has.
 
-An overlay shows the figures of the file system with its upper layer. The container's snapshot stays empty, and keeps the image.
+An overlay reports the size and use of the file system that has its upper layer. The container's snapshot stays empty, and only
+keeps the image from being collected.
 """
 
 import os
@@ -18,11 +19,11 @@ def with_layer_in(directory: Path, mounts: Sequence[Any]) -> list[Any]:
     options = dict(option.partition("=")[::2] for option in root.options)
     upper, work = directory / "upper", directory / "work"
     if not work.exists():
-        given = os.stat(options.get("upperdir", root.source))
+        original = os.stat(options.get("upperdir", root.source))
         directory.mkdir(exist_ok=True)
         upper.mkdir(exist_ok=True)
-        os.chown(upper, given.st_uid, given.st_gid)
-        upper.chmod(stat.S_IMODE(given.st_mode))
+        os.chown(upper, original.st_uid, original.st_gid)
+        upper.chmod(stat.S_IMODE(original.st_mode))
         work.mkdir()
     mount = message("containerd.types.Mount")
     if root.type == "bind":  # of an image without layers

@@ -46,7 +46,10 @@ async def unpack_scoped(
 
 
 async def _write(connection: ContainerdConnection, source: ImageSource, blob: Descriptor, lease: str) -> None:
-    """Reads the blob also if another image has brought it: the source neither learns that, nor gets it without having it."""
+    """Stores a blob, and reads it to the end even if another image has brought it already.
+
+    So the source does not learn that the blob is here, and cannot use a blob that it does not have itself.
+    """
     async with aclosing(verified(source, blob)) as chunks:
         await content.write(connection, blob.digest, blob.size_bytes, chunks, labels={}, lease=lease)
         async for _ in chunks:
@@ -56,7 +59,7 @@ async def _write(connection: ContainerdConnection, source: ImageSource, blob: De
 def _salted(config: ImageConfig) -> Manifest:
     defaults = config.defaults | {"Volumes": dict.fromkeys(config.defaults["Volumes"])}
     data = json.dumps({"config": defaults, "rootfs": {"diff_ids": config.diff_ids}, "salt": secrets.token_hex(16)}).encode()
-    named = {"mediaType": CONFIG_TYPES[0], "digest": sha256(data), "size": len(data)}
-    raw = json.dumps({"schemaVersion": 2, "mediaType": MANIFEST_TYPES[0], "config": named, "layers": []}).encode()
-    stored = Descriptor(CONFIG_TYPES[0], sha256(data), len(data), data)
-    return Manifest(Descriptor(MANIFEST_TYPES[0], sha256(raw), len(raw)), raw, stored, ())
+    config_entry = {"mediaType": CONFIG_TYPES[0], "digest": sha256(data), "size": len(data)}
+    raw = json.dumps({"schemaVersion": 2, "mediaType": MANIFEST_TYPES[0], "config": config_entry, "layers": []}).encode()
+    config_blob = Descriptor(CONFIG_TYPES[0], sha256(data), len(data), data)
+    return Manifest(Descriptor(MANIFEST_TYPES[0], sha256(raw), len(raw)), raw, config_blob, ())

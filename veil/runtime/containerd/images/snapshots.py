@@ -29,7 +29,7 @@ IMAGE_MAX_BYTES = 64 << 30
 """How large one image's new layers may be, unpacked: more than images with a large model in them have."""
 
 SPARED_BYTES = 1 << 30
-"""What an image leaves free on the disk; half of it where there is little."""
+"""How much of the disk an image must leave free. If little is free, it must leave half of that."""
 
 LOOK_S = 0.25
 """How often the disk is looked at while a layer unpacks: some 100 MB are written in that time."""
@@ -40,7 +40,7 @@ class ImageRoom(NamedTuple):
 
     least_free_bytes: int
     left_bytes: int | None
-    """What its further layers may take. They are counted themselves, so what others write meanwhile changes nothing."""
+    """How much its remaining layers may take. The layers themselves are measured, so other writes to the disk do not count."""
 
 
 def too_large() -> ImageUnavailable:
@@ -62,11 +62,11 @@ class Snapshots:
         """Returns where the snapshotter keeps its snapshots on the machine's disk. Raises RuntimeUnavailable."""
         kind = "io.containerd.snapshotter.v1"
         filters = [f"type=={kind},id=={self.snapshotter}", "type==io.containerd.content.v1"]
-        found = (await self._connection.call("introspection", "Plugins", filters=filters)).plugins
-        roots = {plugin.type: plugin.exports.get("root", "") for plugin in found}
+        plugins = (await self._connection.call("introspection", "Plugins", filters=filters)).plugins
+        roots = {plugin.type: plugin.exports.get("root", "") for plugin in plugins}
         if roots.get(kind):
             return Path(roots[kind])
-        if kind in roots and (content_root := roots.get("io.containerd.content.v1")):  # native does not say: it is beside it
+        if kind in roots and (content_root := roots.get("io.containerd.content.v1")):  # native reports no root: it is beside this
             return Path(content_root).parent / f"{kind}.{self.snapshotter}"
         raise RuntimeUnavailable(f"containerd has no snapshotter {self.snapshotter}", hint="set VEIL_CONTAINERD_SNAPSHOTTER")
 
@@ -107,17 +107,17 @@ class Snapshots:
         Many empty files count, too.
         """
         try:
-            found = await self._call("Usage", key=key)
+            usage = await self._call("Usage", key=key)
         except NotFound:
             return 0
-        return with_inodes(found.size, found.inodes)
+        return with_inodes(usage.size, usage.inodes)
 
     async def remove(self, key: str) -> None:
         with contextlib.suppress(NotFound):
             await self._call("Remove", key=key)
 
     async def room(self, most_bytes: int | None) -> ImageRoom:
-        """Returns the room for an image, by what is free now and the limit that it may have of its own."""
+        """Returns the room for an image, from the free space and from the image's own limit, if it has one."""
         free_bytes = await self._free_bytes()
         if most_bytes is None:
             return ImageRoom(least_free_bytes(free_bytes, self._image_max_bytes), None)
@@ -158,7 +158,7 @@ class Snapshots:
         prepared = await self._call("Prepare", lease=lease, key=key, parent=parent, labels=labels)
         try:
             applying = asyncio.create_task(self._apply(layer, diff_id, prepared.mounts, lease))
-            await self._watched(applying, key, room)
+            await self._wait_within_room(applying, key, room)
             await self._call("Commit", lease=lease, name=chain, key=key)
         except AlreadyExists:
             await self.remove(key)
@@ -167,15 +167,15 @@ class Snapshots:
             raise
         return chain
 
-    async def _watched(self, applying: asyncio.Task[None], key: str, room: ImageRoom) -> None:
-        """Let it end, unless it takes too much of the disk. Raises ImageUnavailable."""
+    async def _wait_within_room(self, applying: asyncio.Task[None], key: str, room: ImageRoom) -> None:
+        """Waits for a layer to unpack, and cancels that if it takes too much of the disk. Raises ImageUnavailable."""
         try:
             was_free_bytes = await self._free_bytes()
             while not (await asyncio.wait((applying,), timeout=LOOK_S))[0]:
                 if (free_bytes := await self._free_bytes()) < room.least_free_bytes:
                     raise too_large()
                 if room.left_bytes is not None and was_free_bytes - free_bytes > room.left_bytes:
-                    await self.less(room, key)  # which walks through all its files
+                    await self.less(room, key)  # only then, because it walks through all the layer's files
         finally:
             applying.cancel()
             await asyncio.gather(applying, return_exceptions=True)

@@ -1,8 +1,8 @@
 """Brings images into containerd: from a source (registry or archive) to unpacked layers and a record under the image's name.
 
-containerd 1.6 has no service that pulls, so this does: blobs into the content store, layers into snapshots, labels from
-document to document so that containerd's garbage collector keeps exactly what the record needs, and a lease over it all until
-the record is there.
+containerd 1.6 has no service that pulls, so this does: blobs into the content store, layers into snapshots, labels that link the
+documents, so that containerd's garbage collector keeps exactly what the record needs, and a lease over it all until the record is
+there.
 """
 
 import asyncio
@@ -38,7 +38,7 @@ LABEL_PULLED = "veil.dev/pulled"
 LABEL_GUARDED = "veil.dev/guarded"
 """This label marks an image that was fetched with a caller's own login: the registry says who else may have it."""
 LABEL_FOR_ALL = "veil.dev/for-all"
-"""This label of a pulled image says whether callers that are not trusted may have it without a question."""
+"""This label of a pulled image says whether callers that are not trusted may use it without asking the registry."""
 LABEL_INDEXES = "veil.dev/indexes"
 """This label of a loaded image has the digests of its archive's indexes. A registry shows one of these for the image."""
 
@@ -53,7 +53,7 @@ class UnpackedImage:
 
     @property
     def chain(self) -> str:
-        """The snapshot to stand on."""
+        """The top snapshot, on which a container's own is made."""
         return self.layers[-1] if self.layers else ""
 
 
@@ -67,30 +67,30 @@ class ContainerdImages:
         self._known: dict[str, UnpackedImage] = {}
         self._pulls: dict[str, asyncio.Lock] = {}
         self._granted: set[tuple[str, str, RegistryLogin]] = set()
-        """Names with the manifest that the registry gave to this login, of those that are guarded."""
+        """Holds the guarded images that the registry has granted, as (name, manifest digest, login)."""
         self._given_to_all: set[tuple[str, str]] = set()
-        """Names with the manifest that the registry gave to a caller that is not trusted."""
+        """Holds the images that the registry has granted to an untrusted caller, as (name, manifest digest)."""
 
     async def get(self, name: str) -> UnpackedImage:
         """Returns an image. Raises ImageUnavailable when it is not here, whole and unpacked."""
         return (await self._find(str(parse_reference(name))))[0]
 
-    async def _find(self, full: str) -> tuple[UnpackedImage, Mapping[str, str]]:
+    async def _find(self, full_name: str) -> tuple[UnpackedImage, Mapping[str, str]]:
         """Returns an image, and the labels of its record."""
         try:
-            record = await self._record_of(full)
-            image = self._known.get(record.target.digest) or await self._read(full, record.target.digest)
+            record = await self._record_of(full_name)
+            image = self._known.get(record.target.digest) or await self._read(full_name, record.target.digest)
         except NotFound as error:
-            raise ImageUnavailable(f"image {full} is not on this node", hint="pull it first") from error
+            raise ImageUnavailable(f"image {full_name} is not on this node", hint="pull it first") from error
         self._known[record.target.digest] = image
         return image, record.labels
 
-    async def _record_of(self, full: str) -> Any:
+    async def _record_of(self, full_name: str) -> Any:
         """Returns the record of that name, or of a loaded image with that digest. Raises NotFound."""
         try:
-            return (await self._connection.call("images", "Get", name=full)).image
+            return (await self._connection.call("images", "Get", name=full_name)).image
         except NotFound:
-            if (reference := parse_reference(full)).digest:
+            if (reference := parse_reference(full_name)).digest:
                 for record in (await self._connection.call("images", "List")).images:
                     if reference.names(record.name, _digests(record)):
                         return record
@@ -100,10 +100,10 @@ class ContainerdImages:
         self, reference: ImageReference, source: ImageSource, policy: PullPolicy | None, most_bytes: int | None
     ) -> str:
         """Does what :meth:`pull` does for an image with a scope, which comes from ``source``."""
-        full = str(reference)
-        async with self._pulls.setdefault(full, asyncio.Lock()):
+        full_name = str(reference)
+        async with self._pulls.setdefault(full_name, asyncio.Lock()):
             with contextlib.suppress(ImageUnavailable):
-                if await self._snapshots.exists((await self.get(full)).chain):
+                if await self._snapshots.exists((await self.get(full_name)).chain):
                     return reference.digest
             if policy is PullPolicy.NEVER:
                 raise never_pulled(reference, guarded=False)
@@ -112,7 +112,7 @@ class ContainerdImages:
                     self._connection, self._snapshots, reference, source, lease=lease, most_bytes=most_bytes
                 )
                 await self._store_manifest(manifest, chain, lease)
-                await self._record(full, manifest, lease, {LABEL_PULLED: "true"})
+                await self._record(full_name, manifest, lease, {LABEL_PULLED: "true"})
         return reference.digest
 
     async def pull(
@@ -120,41 +120,47 @@ class ContainerdImages:
     ) -> str:
         """Makes an image present and returns its digest.
 
-        ``login``: the caller's own; ``trusted``: see :class:`Registries`; ``most_bytes``: what the image may take,
-        packed or unpacked, with the layers that are here already. Raises ImageUnavailable, DigestMismatch.
+        ``login`` is the caller's own. For ``trusted`` see :class:`Registries`. ``most_bytes`` limits the image's size, packed or
+        unpacked, including the layers that are here already. Raises ImageUnavailable, DigestMismatch.
         """
-        reference, own = parse_reference(name), usable(login)
-        full, here, is_given, pulled = str(reference), "", False, False
-        async with self._pulls.setdefault(full, asyncio.Lock()):
+        reference, own_login = parse_reference(name), usable(login)
+        full_name, local_digest, may_use_local, pulled = str(reference), "", False, False
+        async with self._pulls.setdefault(full_name, asyncio.Lock()):
             with contextlib.suppress(ImageUnavailable):
-                image, labels = await self._find(full)
+                image, labels = await self._find(full_name)
                 if await self._snapshots.exists(image.chain):
-                    here, pulled = image.digest, LABEL_PULLED in labels
-                    is_given = await self._is_given(reference, here, labels, own, trusted=trusted)
-            if is_given and not asks_again(reference, policy, pulled=pulled):
-                return here
+                    local_digest, pulled = image.digest, LABEL_PULLED in labels
+                    may_use_local = await self._may_use_local(reference, local_digest, labels, own_login, trusted=trusted)
+            if may_use_local and not asks_again(reference, policy, pulled=pulled):
+                return local_digest
             if policy is PullPolicy.NEVER:
-                raise never_pulled(reference, guarded=bool(here))
-            would_do = is_given and policy is None
+                raise never_pulled(reference, guarded=bool(local_digest))
+            can_fall_back = may_use_local and policy is None
             try:
-                ask_timeout_s = ASK_TIMEOUT_S if would_do else None
+                ask_timeout_s = ASK_TIMEOUT_S if can_fall_back else None
                 return await self._fetch(
-                    reference, login, here, trusted=trusted, ask_timeout_s=ask_timeout_s, most_bytes=most_bytes
+                    reference, login, local_digest, trusted=trusted, ask_timeout_s=ask_timeout_s, most_bytes=most_bytes
                 )
             except ImageUnavailable as error:
-                if not would_do:
+                if not can_fall_back:
                     raise
                 log.warning("%s: using the local image, which may be out of date", error.message)
-                return here
+                return local_digest
 
-    async def _is_given(
-        self, reference: ImageReference, here: str, labels: Mapping[str, str], own: RegistryLogin | None, *, trusted: bool
+    async def _may_use_local(
+        self,
+        reference: ImageReference,
+        local_digest: str,
+        labels: Mapping[str, str],
+        own_login: RegistryLogin | None,
+        *,
+        trusted: bool,
     ) -> bool:
-        """True if the caller may have the image that is here without the registry's word."""
-        full = str(reference)
+        """True if the caller may have the image that is here without asking the registry."""
+        full_name = str(reference)
         if LABEL_GUARDED in labels:
-            return own is not None and (full, here, own) in self._granted
-        if trusted or LABEL_PULLED not in labels or (full, here) in self._given_to_all:
+            return own_login is not None and (full_name, local_digest, own_login) in self._granted
+        if trusted or LABEL_PULLED not in labels or (full_name, local_digest) in self._given_to_all:
             return True
         if LABEL_FOR_ALL in labels:
             return labels[LABEL_FOR_ALL] == "true"
@@ -164,37 +170,37 @@ class ContainerdImages:
         self,
         reference: ImageReference,
         login: RegistryLogin | None,
-        here: str,
+        local_digest: str,
         *,
         trusted: bool,
         ask_timeout_s: float | None,
         most_bytes: int | None,
     ) -> str:
-        """What the registry has now, unless that is ``here``."""
-        full, own = str(reference), usable(login)
-        used = await asyncio.to_thread(self._registries.login, login, reference, trusted=trusted)
+        """Fetches the registry's current image, unless its digest is ``local_digest``. Returns the digest."""
+        full_name, own_login = str(reference), usable(login)
+        used_login = await asyncio.to_thread(self._registries.login, login, reference, trusted=trusted)
         async with contextlib.AsyncExitStack() as stack:
             try:
                 async with asyncio.timeout(ask_timeout_s):
-                    source = await stack.enter_async_context(self._registries.source(reference, used, trusted=trusted))
-                    manifest = await resolve(source, full)
+                    source = await stack.enter_async_context(self._registries.source(reference, used_login, trusted=trusted))
+                    manifest = await resolve(source, full_name)
             except TimeoutError as error:
-                raise ImageUnavailable(f"image {full}: its registry did not answer within {ask_timeout_s} s") from error
+                raise ImageUnavailable(f"image {full_name}: its registry did not answer within {ask_timeout_s} s") from error
             digest = manifest.descriptor.digest
-            if digest != here:
+            if digest != local_digest:
                 for_all = not trusted or await asyncio.to_thread(self._registries.gives_to_all, reference)
                 labels = {LABEL_PULLED: "true", LABEL_FOR_ALL: str(for_all).lower()}
-                labels |= {LABEL_GUARDED: "true"} if own is not None else {}
-                await self._ingest(full, source, manifest, labels=labels, most_bytes=most_bytes)
-        if own is not None:
-            self._granted.add((full, digest, own))
+                labels |= {LABEL_GUARDED: "true"} if own_login is not None else {}
+                await self._ingest(full_name, source, manifest, labels=labels, most_bytes=most_bytes)
+        if own_login is not None:
+            self._granted.add((full_name, digest, own_login))
         elif not trusted:
-            self._given_to_all.add((full, digest))
+            self._given_to_all.add((full_name, digest))
         return digest
 
     async def list(self) -> "list[NamedImage]":
-        found = (await self._connection.call("images", "List")).images
-        return [NamedImage(name=image.name, pulled=LABEL_PULLED in image.labels, digests=_digests(image)) for image in found]
+        records = (await self._connection.call("images", "List")).images
+        return [NamedImage(name=image.name, pulled=LABEL_PULLED in image.labels, digests=_digests(image)) for image in records]
 
     async def size_bytes(self, name: str) -> int:
         try:
@@ -211,9 +217,9 @@ class ContainerdImages:
     async def load(self, name: str, archive: Path) -> str:
         """Loads an archive under ``name`` and returns its digest. Raises ImageUnavailable, DigestMismatch."""
         async with LayoutSource(archive) as source:
-            full = str(parse_reference(name))
-            manifest = await resolve(source, full)
-            await self._ingest(full, source, manifest, labels={LABEL_INDEXES: " ".join(manifest.indexes)})
+            full_name = str(parse_reference(name))
+            manifest = await resolve(source, full_name)
+            await self._ingest(full_name, source, manifest, labels={LABEL_INDEXES: " ".join(manifest.indexes)})
             return manifest.descriptor.digest
 
     async def _ingest(
@@ -262,7 +268,7 @@ class ContainerdImages:
         return chain
 
     async def _store_manifest(self, manifest: Manifest, chain: str, lease: str) -> None:
-        """The manifest keeps its parts, the config keeps the snapshot: containerd's own convention."""
+        """Stores the manifest with containerd's usual labels: it keeps its parts, and the config keeps the snapshot."""
         labels = {"containerd.io/gc.ref.content.config": manifest.config.digest}
         labels |= {f"containerd.io/gc.ref.content.l.{i}": layer.digest for i, layer in enumerate(manifest.layers)}
         await content.label(
@@ -287,8 +293,8 @@ class ContainerdImages:
             await self._connection.call("images", "Update", lease=lease, image=image)
 
     async def _read(self, name: str, digest: str) -> UnpackedImage:
-        """``digest``: what the name stands for, a manifest or (as others file images here) an index."""
-        manifest = await resolve(_Kept(self._connection, digest), name)
+        """Reads a stored image. ``digest`` names its manifest, or an index if another program has stored it."""
+        manifest = await resolve(_StoredDocuments(self._connection, digest), name)
         config = parse_config(await content.read_json(self._connection, manifest.config.digest), name)
         reference = parse_reference(name)
         layers = tuple(accumulate(config.diff_ids, partial(chain_id, scope=reference.scope), initial=""))[1:]
@@ -296,11 +302,11 @@ class ContainerdImages:
 
 
 def _digests(record: Any) -> tuple[str, ...]:
-    """A pulled image has none: whether a caller may have it is decided by its name."""
+    """Returns the digests that also find a loaded image. A pulled image has none, because access to it goes by its name."""
     return () if LABEL_PULLED in record.labels else (record.target.digest, *record.labels.get(LABEL_INDEXES, "").split())
 
 
-class _Kept:
+class _StoredDocuments:
     """An ImageSource of the documents that containerd has."""
 
     def __init__(self, connection: ContainerdConnection, digest: str) -> None:

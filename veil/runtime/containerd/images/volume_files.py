@@ -15,7 +15,7 @@ from veil.runtime.ports import Mount
 
 
 def is_new(volume: Mount) -> bool:
-    """True if nothing was ever in the volume, or its first files were not all put there."""
+    """True if the volume is empty, or if moving the image's files into it was interrupted."""
     return _copied(volume).exists() or not any(volume.source.iterdir())
 
 
@@ -28,8 +28,8 @@ def fill(volumes: Sequence[Mount], layers: Sequence[Any], point: Path) -> None:
     """
     with _root(layers, point) as root:
         for volume in volumes:
-            if not _copied(volume).exists() and (found := _inside(root, volume.destination)) is not None:
-                _copy(found, volume)
+            if not _copied(volume).exists() and (image_directory := _inside(root, volume.destination)) is not None:
+                _copy(image_directory, volume)
     for volume in volumes:
         if (copied := _copied(volume)).exists():
             for entry in copied.iterdir():
@@ -38,12 +38,12 @@ def fill(volumes: Sequence[Mount], layers: Sequence[Any], point: Path) -> None:
 
 
 def _copied(volume: Mount) -> Path:
-    """Where files are once all are there, until they are in the volume: a copy that was broken off is none."""
+    """Returns where a complete copy waits until it is moved into the volume. An interrupted copy never gets this name."""
     return volume.source.with_name(f".{volume.source.name}.image")
 
 
-def _copy(found: Path, volume: Mount) -> None:
-    needed, free = tree_bytes(found, inodes_count=True), shutil.disk_usage(volume.source).free
+def _copy(image_directory: Path, volume: Mount) -> None:
+    needed, free = tree_bytes(image_directory, inodes_count=True), shutil.disk_usage(volume.source).free
     if free - needed < least_free_bytes(free):
         raise ContainerFailed(
             f"the image has {needed >> 20} MiB at {volume.destination}, for which the disk has no room",
@@ -52,23 +52,23 @@ def _copy(found: Path, volume: Mount) -> None:
     new = _copied(volume).with_suffix(".new")
     remove_tree(new)
     new.mkdir(mode=0o700)
-    command = ["cp", "--archive", "--", f"{found}/.", str(new)]
-    done = subprocesses.run(command, capture_output=True, text=True, errors="replace", check=False)
-    if done.returncode:
-        raise ContainerFailed(f"the image's files at {volume.destination} are not copied: {done.stderr.strip()[-200:]}")
+    command = ["cp", "--archive", "--", f"{image_directory}/.", str(new)]
+    result = subprocesses.run(command, capture_output=True, text=True, errors="replace", check=False)
+    if result.returncode:
+        raise ContainerFailed(f"the image's files at {volume.destination} are not copied: {result.stderr.strip()[-200:]}")
     new.rename(_copied(volume))
 
 
 @contextmanager
 def _root(layers: Sequence[Any], point: Path) -> Iterator[Path]:
-    """The image's files in one place."""
-    (whole,) = layers
-    if whole.type != "overlay":
-        yield Path(whole.source)
+    """Yields a directory with all the image's files, and mounts the layers at ``point`` if that takes an overlay."""
+    (snapshot_mount,) = layers
+    if snapshot_mount.type != "overlay":
+        yield Path(snapshot_mount.source)
         return
     unmount_below(point)
     point.mkdir(parents=True, exist_ok=True)
-    mount(point, whole.type, ",".join(whole.options))
+    mount(point, snapshot_mount.type, ",".join(snapshot_mount.options))
     try:
         yield point
     finally:
@@ -77,10 +77,10 @@ def _root(layers: Sequence[Any], point: Path) -> Iterator[Path]:
 
 
 def _inside(root: Path, path: str) -> Path | None:
-    """The image's directory; None where it has none, or a link on the way, which could lead out."""
-    found = root
+    """Returns the image's directory at ``path``; None if there is none, or if the way has a link, which could lead out."""
+    directory = root
     for part in PurePosixPath(path).parts[1:]:
-        found = found / part
-        if found.is_symlink() or not found.is_dir():
+        directory = directory / part
+        if directory.is_symlink() or not directory.is_dir():
             return None
-    return found
+    return directory

@@ -1,1 +1,1 @@
-"""Keeps containers from the machine and from each other: profiles, user namespaces, limits."""
+"""Isolates containers from the machine and from each other: profiles, user namespaces, limits."""

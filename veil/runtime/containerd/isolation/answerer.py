@@ -5,8 +5,8 @@ listener, its calls fail with ENOSYS for good. So two *keepers* hold copies of a
 node. A keeper starts a missing answerer and gives it the copies; the answerer starts a missing second process. Calls wait
 meanwhile.
 
-Both processes run a copy of this file in ``home``, with the standard library alone. They make way in turn when the copy changes,
-and end when it is gone. So a new version has to read the messages and files of the one before.
+Both processes run a copy of this file in ``home``, with the standard library alone. When the copy changes, they exit one after
+the other and are started again. When it is gone, they end. So a new version has to read the messages and files of the one before.
 Source: seccomp_unotify(2); "The Container Process State" of the OCI runtime specification.
 """
 
@@ -29,7 +29,7 @@ from contextlib import suppress
 from pathlib import Path
 
 PROGRAM, PYTHON, CGROUPS, CONTAINERS, UPTIME = "answerer.py", "python", "cgroup-files", "containers", "uptime"
-"""The names in ``home``."""
+"""These name the files and folders in ``home``."""
 ANSWERER, KEEPER = "answerer", "keeper"
 
 TICK_S = 1.0
@@ -38,7 +38,10 @@ RETRY_S = 0.05
 PRUNE_S = 10.0
 
 LISTENERS_MAX = 128
-"""Of one container. An exec that leaves a process behind keeps its listener; beyond this number the oldest exec loses it."""
+"""How many listeners one container may have.
+
+An exec that leaves a process behind keeps its listener. Beyond this number the oldest exec loses it.
+"""
 
 CPU_PART, CPU_BURST_S = 0.05, 0.1
 """The answers to one container take this part of a processor, after a burst. Its further calls wait."""
@@ -92,7 +95,10 @@ class HeldListeners:
 
 
 class Keeper:
-    """Holds copies of the listeners, and keeps an answerer running. With a ``version`` it makes way for another one."""
+    """Holds copies of the listeners, and keeps an answerer running.
+
+    With a ``version``, it stops once the answerer has a newer one.
+    """
 
     def __init__(self, home: Path, address: str, version: int | None = None) -> None:
         self._home, self._address, self._version = home, address, version
@@ -169,7 +175,7 @@ class Keeper:
 
 
 class Answerer:
-    """Answers each container in a thread of its own: a write into its memory waits for as long as the container likes."""
+    """Answers each container in a thread of its own, because a container can block a write into its memory for ever."""
 
     def __init__(self, home: Path, server: socket.socket, version: int) -> None:
         self._home, self._server, self._version = home, server, version
@@ -179,7 +185,7 @@ class Answerer:
         self._wakers: dict[str, int] = {}
 
     def run(self) -> None:
-        """Returns when the program's copy is gone, or has changed while a keeper holds all."""
+        """Returns when the program's copy is gone, or has changed while a keeper holds all listeners."""
         greetings: list[threading.Thread] = []
         while (version := _version_in(self._home)) and (version == self._version or not self._has_keeper()):
             try:
@@ -248,7 +254,8 @@ class Answerer:
 class Calls:
     """Answers the calls of the container whose files are in ``directory``.
 
-    The kernel reports a call only once. So it writes the call into a file, where the successor of a killed answerer finds it.
+    The kernel reports a call only once. So the kernel writes the call into a mapped file, where the successor of a killed
+    answerer finds it.
     """
 
     def __init__(self, directory: Path) -> None:
@@ -269,7 +276,10 @@ class Calls:
             self._request[:] = self._inherited
 
     def answer_inherited(self, listeners: list[int]) -> None:
-        """A listener is writable while a call that it has reported has no answer."""
+        """Answers the call that a killed answerer has left.
+
+        A listener is writable while a call that it reported has no answer.
+        """
         if any(self._inherited):
             for listener, _ in _poll(listeners, 0, select.POLLOUT):
                 self._answer(listener, self._inherited)
@@ -301,7 +311,9 @@ class Calls:
 
 
 def _write_memory(listener: int, id: int, pid: int, address: int, data: bytes) -> None:
-    """A call that still waits after the file is open proves that ``pid`` has not become another process's.
+    """Writes ``data`` into the caller's memory.
+
+    If the call still waits after the file is open, ``pid`` has not become another process's.
 
     A signal can end the wait, so no other thread gets a turn between that check and the write.
     """
@@ -378,7 +390,7 @@ def _version_in(home: Path) -> int:
 
 
 def main(home: Path, role: str) -> None:
-    """The process leaves the node's cgroup, because a service manager ends all that is in there."""
+    """Runs one role. The process first leaves the node's cgroup, because a service manager ends all that is in there."""
     version, server = _version_in(home), socket.socket(fileno=0)
     for members in (home / CGROUPS).read_text().splitlines():
         with suppress(OSError):  # a cpuset of cgroup v1 without processors
@@ -392,7 +404,7 @@ def main(home: Path, role: str) -> None:
         return
 
     def end(failure: threading.ExceptHookArgs) -> None:
-        """Calls would wait for ever for a thread that has failed. A successor answers them."""
+        """Ends the process when a thread fails, so that a successor answers the calls that would wait for ever."""
         threading.__excepthook__(failure)
         time.sleep(TICK_S)
         os._exit(1)

@@ -1,4 +1,4 @@
-"""The node's side of :mod:`veil.runtime.containerd.isolation.answerer`: it installs the program, and is one of its keepers."""
+"""Installs the program :mod:`veil.runtime.containerd.isolation.answerer`, and makes the node one of its keepers."""
 
 import os
 import re
@@ -60,7 +60,10 @@ class Answers:
         self._keeping: tuple[answerer.Keeper, threading.Thread] | None = None
 
     def start(self) -> None:
-        """Returns once an answerer runs. One of another version makes way soon after. Raises OSError, ContainerFailed."""
+        """Returns once an answerer runs.
+
+        An answerer of another version is replaced soon after. Raises OSError, ContainerFailed.
+        """
         if self._keeping is None or not self._keeping[1].is_alive() or not (self._home / answerer.PROGRAM).exists():
             self.leave()
             self._install()

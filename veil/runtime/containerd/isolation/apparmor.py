@@ -53,10 +53,10 @@ def _run_parser(action: str) -> str:
         return "the package apparmor is not installed"
     try:
         command = [parser, action, "--skip-cache", str(SOURCE)]
-        done = subprocesses.run(command, capture_output=True, text=True, timeout=LOAD_DEADLINE_S, check=False)
+        result = subprocesses.run(command, capture_output=True, text=True, timeout=LOAD_DEADLINE_S, check=False)
     except (OSError, subprocess.TimeoutExpired) as error:
         return str(error)
-    return f"exit code {done.returncode}: {done.stderr.strip()}" if done.returncode else ""
+    return f"exit code {result.returncode}: {result.stderr.strip()}" if result.returncode else ""
 
 
 def apparmor_profile(loaded: Path = LOADED) -> str:
@@ -69,9 +69,9 @@ def apparmor_profile(loaded: Path = LOADED) -> str:
 
 
 def with_todays_profile(spec: Mapping[str, Any], loaded: Path = LOADED) -> dict[str, Any] | None:
-    """Returns a container's specification anew if another profile is due by now: after a restart of the machine, say.
+    """Returns the specification with another profile if the one to use has changed, as it can at a restart of the machine.
 
-    None when nothing has changed.
+    Returns None when nothing has changed.
     """
     profile = apparmor_profile(loaded)
     if spec["process"].get("apparmorProfile", "") == profile:

@@ -22,7 +22,7 @@ _CLONE_FS, _CLONE_NEWNS = 0x200, 0x20000
 _MNT_DETACH, _UMOUNT_NOFOLLOW = 2, 8
 
 _libc = ctypes.PyDLL(None, use_errno=True)
-"""These calls keep the GIL. Each takes microseconds, and a busy node would need 5 ms to give it back, some 200 times."""
+"""These calls keep the GIL. Each of some 200 takes microseconds, and a busy node would take 5 ms to return the GIL."""
 
 _entering = threading.Lock()
 
@@ -33,7 +33,9 @@ def cover(pid: int, covers: Mapping[str, str], kept: Sequence[str]) -> None:
     A cover of /sys replaces what is there, except for the places in ``kept``. Raises ContainerFailed.
     """
     try:
-        if f"{os.readlink(f'/proc/{pid}/cwd')}/".startswith(tuple(f"{place}/" for place in covers)):  # it would stay below
+        if f"{os.readlink(f'/proc/{pid}/cwd')}/".startswith(
+            tuple(f"{place}/" for place in covers)
+        ):  # its cwd would stay uncovered
             raise ContainerFailed("its working directory is one of the kernel's", hint="set workingDir outside /proc and /sys")
         with ThreadPoolExecutor(1) as thread:  # the thread stays in the container's namespace, so it has to end
             thread.submit(_cover, pid, covers, kept).result()
@@ -96,7 +98,7 @@ class _Tree:
         return self._own(_libc.syscall(_OPEN_TREE, directory, name, flags), name)
 
     def unmount(self, place: str) -> None:
-        """It waits for the other processors, so it releases the GIL."""
+        """Unmounts ``place``. This call releases the GIL, because it waits for the other processors."""
         libc.call("umount2", b"/proc/self/fd/%d/%s" % self.find(place), _MNT_DETACH | _UMOUNT_NOFOLLOW)
         self._directories = {"": self._directories[""]}
 

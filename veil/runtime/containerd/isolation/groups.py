@@ -1,8 +1,8 @@
 """Keeps guests' containers in one cgroup and the owner's in another, so that neither can take what is the other's.
 
-With a share, the guests' group is limited to it and the owner's to the rest. Their parent has room for both, so a guest meets
-and reads only the share. Without one, only the parent has limits; the groups exist so that a share applies to what runs already.
-Containers that 0.8.0 made lie directly in the parent.
+With a share, the guests' group is limited to it and the owner's to the rest. Their parent has room for both, so the share is the
+only limit that a guest meets or reads. Without a share, only the parent has limits; the groups exist so that a share applies to
+what runs already. Containers that 0.8.0 made lie directly in the parent.
 """
 
 import os
@@ -34,7 +34,7 @@ class ContainerGroups:
     def __init__(self, parent: str, *, apart: bool) -> None:
         self.parent = parent
         self.weight = SharedWeight(parent)
-        """What all containers weigh together; the node sets it."""
+        """The CPU weight of all containers together; the node sets it."""
         self._guests, self._own = (f"{parent}/guests", f"{parent}/own") if apart else (parent, parent)
         self._sizes: dict[str, CgroupLimits] = {}
         """What each group should have; empty without a share."""
@@ -82,10 +82,11 @@ class ContainerGroups:
             self._write_cpu(group, -1)
 
     def limit(self, whole: CgroupLimits, share: CgroupLimits | None, *, notice: bool = False) -> list[str]:
-        """Divides ``whole``, and returns the names of the limits that the kernel does not hold afterwards. Blocks.
+        """Divides ``whole``, and returns the names of the limits that the kernel does not enforce afterwards. Blocks.
 
-        A group keeps its memory while its containers' limits add up to more than its new size, and the guests' also while one
-        of them has ``notice``. Its quota stays at that of its largest container, because cgroup v1 accepts no less.
+        A group keeps its old memory limit while its containers' limits add up to more than its new size. The guests' group also
+        keeps it with ``notice``, that is, while a guest has been given notice. Its quota stays at that of its largest container,
+        because cgroup v1 accepts no less.
         """
         with self._limiting:
             self._sizes = {} if share is None else {self._guests: _or_least(share), self._own: _rest(whole, share)}
@@ -117,7 +118,10 @@ class ContainerGroups:
         return replace(size, cpu_milli=quota_milli)
 
     def _write_cpu(self, group: str, starts: int = 0) -> None:
-        """It writes two small files of the kernel, so the event loop may call it."""
+        """Adds ``starts`` to the group's count of starts, and writes its quota and weight.
+
+        These are two small files of the kernel, so the event loop may call it.
+        """
         with self._lock:
             self._starts[group] += starts
             if group in self._cpu:

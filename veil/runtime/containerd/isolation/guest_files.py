@@ -83,7 +83,10 @@ def _counters() -> Iterator[str]:
 
 
 def _stand_in(name: str) -> str:
-    """Most are empty. The JVM finds no limits without /proc/cgroups, and `vmstat` fails without its counters."""
+    """Returns the made-up content of a file of /proc.
+
+    Most are empty. But the JVM finds no limits without /proc/cgroups, and `vmstat` fails without its counters.
+    """
     if name == "cgroups":
         return re.sub(r"\d+(\t\d+\n)", r"1\1", _read(PROC / name))
     if name == "swaps":
@@ -94,7 +97,7 @@ def _stand_in(name: str) -> str:
 
 
 def _make_net(proc: Path) -> None:
-    """/proc/net is a link, and only a link can cover it. Its directory lies in the stand-in for /proc/fs."""
+    """Makes the stand-in for /proc/net. Only a link can cover that link, and its target lies in the stand-in for /proc/fs."""
     for name in _NET_ZEROED:
         write(proc / "fs/net" / name, _zeroed(PROC / "net" / name))
     for name in filter(_NET_ALLOWED.fullmatch, os.listdir(PROC / "net")):
@@ -103,7 +106,10 @@ def _make_net(proc: Path) -> None:
 
 
 def make_devices(home: Path) -> list[str]:
-    """Makes ``home``/dev, and returns the devices' places. In a user namespace runc binds the machine's, and their `df`."""
+    """Makes ``home``/dev, and returns the devices' places.
+
+    In a user namespace runc binds the machine's own devices, and `df` of those shows the machine's memory.
+    """
     make_directory(home / "dev")
     try:
         for name in _DEVICES:
@@ -173,7 +179,10 @@ def _make_core(core: Path, number: int, count: int) -> None:
 
 
 def add_gpus(tree: Path) -> None:
-    """Adds the driver's state, and what the cards and the bridges above them are. The rest of the bus has the disks' counters."""
+    """Adds the driver's state, and the descriptions of the cards and of the bridges above them.
+
+    The rest of the bus stays hidden, because it has the disks' counters.
+    """
     for pattern in _SYS_OF_GPUS:
         for path in SYS.glob(pattern):
             _copy(path, tree)

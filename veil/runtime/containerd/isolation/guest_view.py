@@ -1,4 +1,7 @@
-"""Chooses the covers of one guest's container. Guests share the made-up files, so a start writes none of them."""
+"""Chooses the covers of one guest's container: the made-up files that are mounted over its /proc, /sys and /dev.
+
+Guests share the made-up files, so a start writes none of them.
+"""
 
 import threading
 from collections.abc import Mapping
@@ -33,20 +36,20 @@ class GuestView:
             covers |= {place: source for place, source in self._devices.items() if place not in volumes}
         if "/sys" in volumes:
             return covers, []
-        more = [place for place in volumes if place.startswith("/sys/")]
+        more_kept = [place for place in volumes if place.startswith("/sys/")]
         if all(namespace["type"] != "network" for namespace in linux["namespaces"]):
-            more += guest_files.network_cards()
+            more_kept += guest_files.network_cards()
         rules = linux["resources"]["devices"] if has_gpus else ()
         numbers = [f"{rule['major']}:{rule['minor']}" for rule in rules if rule.get("type") == "c" and "minor" in rule]
-        more += [place for place in guest_files.places_of_devices(numbers) if place not in more]
-        if more or has_gpus:
-            guest_files.make_sys(tree := directory / f"sys-{count}", count, [*self._kept, *more])
+        more_kept += [place for place in guest_files.places_of_devices(numbers) if place not in more_kept]
+        if more_kept or has_gpus:
+            guest_files.make_sys(tree := directory / f"sys-{count}", count, [*self._kept, *more_kept])
             if has_gpus:
                 guest_files.add_gpus(tree)
                 guest_files.add_devices(tree, numbers)
         else:
             tree = self._shared_sys(count)
-        return covers | {"/sys": str(self._read_only / tree.relative_to(self._home))}, [*self._kept, PLACES["online"], *more]
+        return covers | {"/sys": str(self._read_only / tree.relative_to(self._home))}, [*self._kept, PLACES["online"], *more_kept]
 
     def _proc_covers(self) -> dict[str, str]:
         with self._lock:

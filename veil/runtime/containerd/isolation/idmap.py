@@ -1,8 +1,7 @@
 """Makes mounts through which files have other owners: the system calls behind containers whose root has no rights outside.
 
-An idmapped mount shows what id 0 owns as owned by FIRST, what 1 owns as the next one's, and writes what these write as 0's and
-1's. Nothing is copied or changed on the disk.
-Source: open_tree(2), mount_setattr(2), move_mount(2).
+An idmapped mount shows the files of id 0 as owned by FIRST, those of id 1 as owned by FIRST + 1, and so on. Writes are mapped
+back. Nothing is copied or changed on the disk. Source: open_tree(2), mount_setattr(2), move_mount(2).
 """
 
 import ctypes
@@ -35,9 +34,9 @@ def can_map(source: Path) -> bool:
     Raises OSError.
     """
     try:
-        os.close(_mapped(source))
+        os.close(_clone_mapped(source))
     except FileNotFoundError:
-        return True  # found out when it is mounted
+        return True  # mounting it reports the missing path
     except OSError as error:
         if error.errno in (errno.EINVAL, errno.EPERM):
             return False
@@ -47,7 +46,7 @@ def can_map(source: Path) -> bool:
 
 def mount_mapped(source: Path, point: Path) -> None:
     """Mounts ``source``, with all that is mounted below it, at ``point`` with mapped ids. Raises OSError."""
-    _move(_mapped(source), point)
+    _move(_clone_mapped(source), point)
 
 
 def mount_as_it_is(source: Path, point: Path) -> None:
@@ -84,7 +83,7 @@ def mount_read_only(source: Path, point: Path) -> None:
     _move(tree, point)
 
 
-def _mapped(source: Path) -> int:
+def _clone_mapped(source: Path) -> int:
     tree = _clone(source, _AT_RECURSIVE)
     try:
         _change(source, tree, _Attributes(set=_IDMAP, namespace=any_namespace()), _AT_RECURSIVE)

@@ -1,4 +1,4 @@
-"""Sets the limits that runc is not left to choose: the weight of all containers, one's CPU, and its open files."""
+"""Sets the limits that Veil does not leave to runc: the weight of all containers, and each one's CPU and open files."""
 
 import resource
 from collections.abc import Iterator
@@ -16,8 +16,10 @@ _WEIGHTS = {"cpu.weight": 100, "cpu.shares": 1024}
 _SHARES_MAX = 1 << 18
 
 FILES_MAX = 1 << 20
-"""A container's process may open as many files as containerd's own, up to this. Services of today may have a billion, and
-programs that close all that could be open take minutes for it."""
+"""A container's process may open as many files as containerd's own, up to this.
+
+A system service may have a limit of a billion, and programs that close every possible descriptor then take minutes.
+"""
 
 
 class SharedWeight:
@@ -39,7 +41,7 @@ class SharedWeight:
     def set(self, percent: int) -> bool:
         """Sets the weight between starts, from 1 to 100 % of an ordinary program's. It is left alone until the first call.
 
-        True if the kernel holds it afterwards.
+        True if the kernel has that weight afterwards.
         """
         self._percent = percent
         return self._write()
@@ -88,13 +90,13 @@ def _weight(shares: int) -> int:
 
 
 def limit_cpu(cgroup: str, cpu_milli: int) -> bool:
-    """Give what is in ``cgroup`` (an absolute cgroup path) its weight and, unless ``cpu_milli`` is 0, its quota. Blocks.
+    """Gives what is in ``cgroup`` (an absolute cgroup path) its weight and, unless ``cpu_milli`` is 0, its quota. Blocks.
 
     The driver calls it after runc has made the container and before anything of its image runs. runc prepares a container inside
     the container's own cgroup, so a quota in the specification throttles that work too: at a hundredth of a core it takes
     seconds of wall time for 10 ms of work. So does a small weight, beside busy containers.
 
-    False when it cannot be done from here: another mount namespace, for one. ``runc update`` does the same for 30 ms of CPU.
+    Returns False if it cannot be done from here, as in another mount namespace. ``runc update`` does the same for 30 ms of CPU.
     """
     shares, quota_us = cpu_shares(cpu_milli), cpu_quota_us(cpu_milli)
     version_2 = {"cpu.weight": _weight(shares), "cpu.max": f"{quota_us} {CPU_PERIOD_US}"}

@@ -30,8 +30,8 @@ _UNLIMITED_BYTES = 1 << 60
 """cgroup v1 has a number of that size for no limit, v2 a word."""
 _LIMITS = (("memory.limit_in_bytes", "memory.usage_in_bytes"), ("memory.max", "memory.current"))
 _AVERAGED_S = (60.0, 300.0, 900.0)
-_SHOWN = 0.005
-"""What is rounded to nothing."""
+_LEAST_SHOWN_LOAD = 0.005
+"""A load below this is shown as 0.00."""
 
 _TICKS_PER_S = os.sysconf("SC_CLK_TCK")
 
@@ -53,7 +53,7 @@ class Memory:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Load:
-    """How many processors were busy on average, over 1, 5 and 15 minutes, and what that is counted on from.
+    """Holds how many processors were busy on average over 1, 5 and 15 minutes, and the reading that the next one builds on.
 
     ``kernel_s`` is the part of ``cpu_s`` that the kernel took for the program.
     """
@@ -65,7 +65,7 @@ class Load:
 
     @property
     def is_idle(self) -> bool:
-        return max(self.averages) < _SHOWN
+        return max(self.averages) < _LEAST_SHOWN_LOAD
 
     def later(self, cpu_s: float, at_s: float, kernel_s: float = 0.0) -> "Load":
         passed_s = max(at_s - self.at_s, 1e-3)
@@ -112,11 +112,11 @@ def processors(cpu_milli: int) -> int:
 
 
 def cpuinfo(machine: str, count: int) -> str:
-    """Returns the first ``count`` processors of the machine's file, and what is not of one. Pure."""
+    """Returns the first ``count`` processors of the machine's file, and its other sections. Pure."""
     parts = machine.split("\n\n")
-    own = [part for part in parts if part.startswith("processor")]
-    shown = "\n\n".join(part for part in parts if part not in own[count:])
-    return re.sub(r"(?m)^((?:siblings|cpu cores)\s*: )(\d+)", lambda line: f"{line[1]}{min(count, int(line[2]))}", shown)
+    processor_parts = [part for part in parts if part.startswith("processor")]
+    text = "\n\n".join(part for part in parts if part not in processor_parts[count:])
+    return re.sub(r"(?m)^((?:siblings|cpu cores)\s*: )(\d+)", lambda line: f"{line[1]}{min(count, int(line[2]))}", text)
 
 
 def loadavg(load: Load, tasks: int) -> str:
@@ -125,11 +125,9 @@ def loadavg(load: Load, tasks: int) -> str:
 
 
 def stat(load: Load, tasks: int, count: int) -> str:
-    """Returns a /proc/stat of ``count`` processors that share what the container used, and rested else since the machine began.
+    """Returns a /proc/stat of ``count`` processors that share the container's CPU time, and were otherwise idle since the boot.
 
-    Programs count the "cpu" lines.
-
-    When that was is the truth: programs find out by it when another one started.
+    Programs count the "cpu" lines. The boot time is the real one, because programs compute from it when a process started.
     """
     up_s = time.clock_gettime(time.CLOCK_BOOTTIME)
 
@@ -197,10 +195,10 @@ def memory_of(roots: Sequence[Path], group: str) -> Memory:
 
 
 def _memory(directory: Path, limit: int, usage_file: str) -> Memory:
-    said = _figures(directory / "memory.stat")
+    figures = _figures(directory / "memory.stat")
 
     def figure(*names: str) -> int:
-        return next((said[name] for name in names if name in said), 0)
+        return next((figures[name] for name in names if name in figures), 0)
 
     return Memory(
         limit=limit,
@@ -235,6 +233,6 @@ def tasks_of(roots: Sequence[Path], group: str) -> int:
 
 @functools.cache
 def _machines(name: str) -> str:
-    """Returns the machine's file as it was first read: of many processors the kernel takes a while to tell."""
+    """Returns the machine's file as it was first read, because the kernel is slow to list many processors."""
     path = Path(PLACES[name])
     return path.read_text() if path.exists() else ""

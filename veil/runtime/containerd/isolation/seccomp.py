@@ -1,7 +1,7 @@
 """Lists the system calls that a container may make; everything else is refused with EPERM.
 
-The list (``seccomp.json``, grouped by purpose) leaves out what a container without privileges has no use for and what has been
-the way out of one before: mounting, namespaces, modules, bpf, perf, keyrings, ptrace, userfaultfd, io_uring, handles to
+The list (``seccomp.json``, grouped by purpose) leaves out what a container without privileges has no use for and what has let
+programs escape from containers: mounting, namespaces, modules, bpf, perf, keyrings, ptrace, userfaultfd, io_uring, handles to
 files outside its root, clocks, swap, reboot. A few calls are allowed by argument.
 """
 
@@ -15,12 +15,14 @@ _EPERM, _ENOSYS = 1, 38
 _CLONE_NAMESPACES = 0x7E020000
 """CLONE_NEW{NS,CGROUP,UTS,IPC,USER,PID,NET} of clone(2)."""
 _AF_ALG, _AF_VSOCK = 38, 40
-"""The kernel's cryptography, which has been a way out; the hypervisor, past every network namespace."""
+"""Both are refused: the kernel's cryptography has allowed escapes, and VSOCK reaches the hypervisor past every namespace."""
 _NEW_LISTENER = 8
 _PERSONALITIES = (0x0, 0x8, 0x20000, 0x20008, 0xFFFFFFFF)
 _ARCHITECTURES = {"x86_64": ["SCMP_ARCH_X86_64"], "aarch64": ["SCMP_ARCH_AARCH64"]}
-"""Only the machine's own architecture is allowed: a program of another (32 bits, x32) is killed at its first call. Those have
-been a way out as well, and each makes runc compile the whole list once more, at every start."""
+"""Only the machine's own architecture is allowed: a program of another (32 bits, x32) is killed at its first call.
+
+Those have allowed escapes as well, and each makes runc compile the whole list once more, at every start.
+"""
 
 
 @functools.cache
@@ -48,8 +50,9 @@ def default_profile() -> dict[str, Any]:
 def answered_profile(address: str, id: str, *, processors: bool) -> dict[str, Any]:
     """Returns a profile by which the answerer at ``address`` gets the sysinfo(2) of container ``id``.
 
-    With ``processors`` it also tells how many there are. Their numbers are then made up, so pinning a thread succeeds and does
-    nothing: all containers would crowd on the first. A listener of the container's own could let a call through to the kernel.
+    With ``processors`` the answerer also reports how many there are. Their numbers are then made up, so pinning a thread succeeds
+    and does nothing: otherwise all containers would crowd on the first. The container may not add a listener of its own, which
+    could let a call through to the kernel.
     """
     answered = ["sysinfo", "sched_getaffinity"] if processors else ["sysinfo"]
     rules: list[dict[str, Any]] = [

@@ -35,7 +35,7 @@ REASON_MAX_CHARS = 1000
 """containerd refuses labels of over 4096 bytes."""
 
 _ANSWER, _YES = "veil.dev/user-namespaces", "yes"
-"""A label of containerd's namespace, and its value when nothing prevents them."""
+"""This label of containerd's namespace holds the trial's answer. It has this value if user namespaces work."""
 _OVERLAYS = "overlayfs"
 _SNAPSHOTTERS = (_OVERLAYS, "native")
 _NOWHERE = Path("/dev/null")
@@ -83,8 +83,8 @@ async def remember(connection: ContainerdConnection, reason: str) -> None:
     """Stores the trial's answer with containerd's namespace, for commands that ask about the node."""
     labels = {_ANSWER: reason[:REASON_MAX_CHARS] or _YES}
     mask = message("google.protobuf.FieldMask")(paths=[f"labels.{_ANSWER}"])
-    named = _namespace(name=connection.namespace, labels=labels)
-    await connection.call("namespaces", "Update", namespace=named, update_mask=mask)
+    namespace = _namespace(name=connection.namespace, labels=labels)
+    await connection.call("namespaces", "Update", namespace=namespace, update_mask=mask)
 
 
 async def remembered(socket: Path, namespace: str) -> str | None:
@@ -121,7 +121,7 @@ def _namespace(**fields: Any) -> Any:
 
 
 def _layers(mounts: Any, snapshotter: str) -> list[Any]:
-    """An image's layer and a writable one in the snapshot that was made; the snapshot itself where it is no overlay's."""
+    """Returns the trial's root: an overlay that is made inside the snapshot, or with ``native`` the snapshot itself."""
     root = Path(mounts[0].source)
     parts = {f"{name}dir": root / name for name in ("lower", "upper", "work")}
     for part in parts.values():

@@ -1,8 +1,8 @@
 """Shows each container a machine of its own size, because programs size themselves by what they read.
 
-Every container finds its own memory, load and processors in five files and in sysinfo(2). The files are written anew as often as
+Every container finds its own memory, load and processors in five files and in sysinfo(2). The files are rewritten as often as
 the kernel counts the load. A guest also loses the rest of /proc and /sys; the owner's monitors keep it.
-All lies on a ramfs, for which statfs(2) has no figures.
+All the files lie on a ramfs, for which statfs(2) has no figures.
 """
 
 import asyncio
@@ -42,7 +42,7 @@ _COVERED, _WITH_GPUS = "veil.dev/covered", "gpus"
 
 
 class Views:
-    """Keeps the views of the containers in one namespace of the containerd at ``socket``. Its plain methods block."""
+    """Keeps the views of the containers in one namespace of the containerd at ``socket``. Its synchronous methods block."""
 
     def __init__(self, socket: Path, namespace: str, groups: ContainerGroups) -> None:
         self._home = socket.parent / "veil-views" / namespace
@@ -149,7 +149,7 @@ class Views:
             self._answers.start()
 
     def set_processors(self, id: str, cpu_milli: int) -> None:
-        """Shows a container that runs another number of processors. Raises OSError."""
+        """Changes the number of processors that a running container sees. Raises OSError."""
         for directory in filter(Path.exists, (home / id for home in self._homes)):
             count = processors(cpu_milli)
             _rewrite(directory, proc_files.of_processors(count) | {"stat": proc_files.stat(Load(cpu_s=0.0, at_s=0.0), 1, count)})
@@ -159,13 +159,16 @@ class Views:
         self._resized.add(id)
 
     def follow_groups(self) -> None:
-        """Does the same for the containers of each group that has another size. The times of other files must not show it."""
+        """Has the next renewal write the files of the containers in each group whose memory has changed.
+
+        Other containers' files are left alone, so that their times do not reveal the change.
+        """
         before, self._group_bytes = self._group_bytes, self._groups.memory_limits()
         if changed := {group for group, size in self._group_bytes.items() if size != before.get(group)}:
             self._resized.update([id for id in list(self._loads) if os.path.dirname(self._groups.find(id)) in changed])
 
     def renew(self) -> None:
-        """Writes what has changed since, for all containers that run. One that did nothing has changed nothing."""
+        """Rewrites the files of all running containers, except those that have stayed idle and have kept their limits."""
         directories = {directory.name: directory for home in self._homes for directory in home.glob("*")}
         self._loads = {id: load for id, load in self._loads.copy().items() if id in directories}
         for id, directory in directories.items():
@@ -187,7 +190,7 @@ class Views:
             _rewrite(directory, proc_files.of_use(memory, load, tasks, _count_in(directory)))
 
     def forget(self, id: str) -> None:
-        """Removes a container's files. Nothing there = done."""
+        """Removes a container's files, if it has any."""
         self._resized.discard(id)
         for home in self._homes:
             shutil.rmtree(home / id, ignore_errors=True)
@@ -199,7 +202,7 @@ def needs_covers(spec: Mapping[str, Any]) -> bool:
 
 
 def _count_in(directory: Path) -> int:
-    """Returns how many processors a container is shown. Those of the first releases lack the file."""
+    """Returns how many processors a container is shown. Containers of the first releases lack the file."""
     with suppress(FileNotFoundError):
         return (directory / "stat").read_text().count("\ncpu")
     return 1
