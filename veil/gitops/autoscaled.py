@@ -1,6 +1,6 @@
 """A sync leaves the number of a workload's replicas to its autoscaler. Pure.
 
-To set it back at every interval would stop busy replicas, and spend the owner's hourly allowance on starting them again. So
+Setting it back at every interval would stop busy replicas, and spend the owner's hourly allowance on starting them again. So
 a commit's ``replicas`` counts only for a new workload, and for a change to or from 0, which pauses the autoscaler.
 """
 
@@ -19,26 +19,26 @@ def with_counts(
 
     Autoscalers count as the commit describes them; those of the ``inventory`` that it does not describe are about to go.
     """
-    present = [obj for identity, obj in live.items() if identity[0] == KIND]
-    lasting = [obj for identity, obj in live.items() if identity[0] == KIND and identity not in (*wanted, *inventory)]
-    lasting += [one.obj for identity, one in wanted.items() if identity[0] == KIND]
-    counted = dict(wanted)
-    for identity, one in wanted.items():
-        there = live.get(identity)
-        if identity[0] != "Workload" or there is None or not scaling(lasting, there):
+    live_autoscalers = [obj for identity, obj in live.items() if identity[0] == KIND]
+    lasting_autoscalers = [obj for identity, obj in live.items() if identity[0] == KIND and identity not in (*wanted, *inventory)]
+    lasting_autoscalers += [described.obj for identity, described in wanted.items() if identity[0] == KIND]
+    result = dict(wanted)
+    for identity, described in wanted.items():
+        stored = live.get(identity)
+        if identity[0] != "Workload" or stored is None or not scaling(lasting_autoscalers, stored):
             continue
-        count, given = there["spec"]["replicas"], one.obj["spec"].get("replicas")
-        if given is None or (given and count):
-            # The API keeps the number of the moment of the write, if it knows of an autoscaler by then.
-            sent = _with_replicas(one.obj, None if scaling(present, there) else count)
-            counted[identity] = one._replace(obj=sent)
-    return counted
+        count, described_count = stored["spec"]["replicas"], described.obj["spec"].get("replicas")
+        if described_count is None or (described_count and count):
+            # If the API already has an autoscaler, it keeps the count that the workload has at the write.
+            sent = _with_replicas(described.obj, None if scaling(live_autoscalers, stored) else count)
+            result[identity] = described._replace(obj=sent)
+    return result
 
 
 def overruled(wanted: Mapping[Identity, DescribedObject], live: Collection[Obj]) -> list[Identity]:
     """Returns the workloads that name their replicas although an autoscaler, of the commit or of ``live``, scales them."""
-    autoscalers = [*live, *(one.obj for identity, one in wanted.items() if identity[0] == KIND)]
-    workloads = {identity: one.obj for identity, one in wanted.items() if identity[0] == "Workload"}
+    autoscalers = [*live, *(described.obj for identity, described in wanted.items() if identity[0] == KIND)]
+    workloads = {identity: described.obj for identity, described in wanted.items() if identity[0] == "Workload"}
     return [identity for identity, obj in workloads.items() if obj["spec"].get("replicas") and scaling(autoscalers, obj)]
 
 

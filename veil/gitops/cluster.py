@@ -21,7 +21,7 @@ T = TypeVar("T")
 
 
 class SyncApi(Protocol):
-    """Says what a sync asks of an API (:class:`veil.client.api.ApiClient`)."""
+    """Says what a sync needs from an API (:class:`veil.client.api.ApiClient`)."""
 
     async def find(self, resource: Resource, name: str, namespace: str = "") -> Obj | None: ...
 
@@ -67,12 +67,12 @@ class ObjectLookup(Protocol):
 def owned_by(operator: str, api: ObjectLookup) -> Callable[[str], Awaitable[bool]]:
     """Returns a test of whether a namespace belongs to ``operator``.
 
-    Without an operator the controllers are no node's, and the account that runs them owns all.
+    Without an operator the controllers run outside a node, and the account that runs them owns all.
     """
 
     async def owns(namespace: str) -> bool:
-        found = await api.find(NAMESPACES, namespace) if operator else None
-        return not operator or ((found or {}).get("status") or {}).get("owner", "").lower() == operator.lower()
+        stored = await api.find(NAMESPACES, namespace) if operator else None
+        return not operator or ((stored or {}).get("status") or {}).get("owner", "").lower() == operator.lower()
 
     return owns
 
@@ -84,14 +84,14 @@ class Cluster:
         self._api = api
 
     async def read(self, namespaces: Collection[str]) -> dict[Identity, Obj]:
-        """Returns everything that a commit could describe in these namespaces, and what is in none."""
-        wanted = [
+        """Returns everything that a commit could describe in these namespaces, and the objects that have no namespace."""
+        queries = [
             (resource, namespace)
             for resource in map(resource_of, ANCHORED_KINDS)
             for namespace in (sorted(namespaces) if resource.namespaced else [""])
         ]
-        listed = await asyncio.gather(*(self.listed(*one) for one in wanted))
-        return {identity_of(obj): obj for items in listed for obj in items}
+        lists = await asyncio.gather(*(self.listed(*query) for query in queries))
+        return {identity_of(obj): obj for items in lists for obj in items}
 
     async def contents(self, namespace: str) -> dict[str, Obj]:
         """Returns what :func:`stored_specs` does, for one namespace."""
@@ -106,7 +106,7 @@ class Cluster:
         return [{"apiVersion": resource.api_version, "kind": resource.kind, **obj} for obj in items]
 
     async def apply(self, obj: Obj, *, written_as: str, dry_run: bool = False) -> Obj:
-        """Gives the object the fields of ``obj``, whoever has set them, and returns it. Raises what the API refuses it with."""
+        """Applies ``obj``, also over fields that others have set, and returns the result. Raises the API's refusal."""
         return await self._api.apply(
             resource_of(obj["kind"]), obj, manager=SYNC, force=True, dry_run=dry_run, written_as=written_as
         )
@@ -118,7 +118,7 @@ class Cluster:
     async def remove(self, identity: Identity, uid: str) -> bool:
         """Deletes the object, and returns whether the API says that it is gone.
 
-        Another object of that name by now is none of ours.
+        If an object with another uid has the name by then, ours counts as gone.
         """
         kind, namespace, name = identity
         resource = resource_of(kind)
@@ -133,19 +133,19 @@ class Cluster:
 async def together(
     work: Callable[[Identity], Awaitable[T]], identities: Iterable[Identity]
 ) -> tuple[dict[Identity, T], Mapping[Identity, VeilError]]:
-    """Does the same with several objects, some at a time. Returns what came of each, and what went wrong with the others."""
-    room = asyncio.Semaphore(AT_ONCE)  # noqa: TID251 - only one source's objects fill it
-    done: dict[Identity, T] = {}
-    failed: dict[Identity, VeilError] = {}
+    """Runs ``work`` for each object, AT_ONCE at a time. Returns the results and the errors, each by identity."""
+    slots = asyncio.Semaphore(AT_ONCE)  # noqa: TID251 - only one source's objects fill it
+    results: dict[Identity, T] = {}
+    errors: dict[Identity, VeilError] = {}
 
-    async def one(identity: Identity) -> None:
-        async with room:
+    async def run_one(identity: Identity) -> None:
+        async with slots:
             try:
-                done[identity] = await work(identity)
+                results[identity] = await work(identity)
             except VeilError as error:
-                failed[identity] = error
+                errors[identity] = error
 
     async with asyncio.TaskGroup() as group:
         for identity in identities:
-            group.create_task(one(identity))
-    return done, failed
+            group.create_task(run_one(identity))
+    return results, errors

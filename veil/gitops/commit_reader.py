@@ -1,4 +1,4 @@
-"""Reads what a commit describes. One object that is wrong stops all.
+"""Reads what a commit describes. One invalid object stops the whole commit.
 
 What was read is kept for each source, since most intervals find the same commit.
 """
@@ -27,7 +27,7 @@ from veil.types import Obj
 
 NOTHING_APPLIED = "nothing of this commit was applied"
 GIVEN = ("name", "namespace", "labels", "annotations")
-"""Holds what a repository says of metadata."""
+"""These are the fields of ``metadata`` that a repository may set."""
 
 
 class Described(Judged, Protocol):
@@ -106,7 +106,7 @@ class Git(Protocol[R]):
     async def read(
         self, source: Obj, resolved: R, *, applied: str = "", stored: Mapping[str, Obj] | None = None
     ) -> CommitContents:
-        """Returns what exactly this commit describes. ``applied``: the commit that runs."""
+        """Returns what exactly this commit describes. ``applied`` is the commit that was applied last."""
         ...
 
 
@@ -136,7 +136,7 @@ class CommitReader(Generic[R]):
         self._cluster = cluster
         self._commits: dict[str, ReadCommit] = {}
         self._broken: dict[str, tuple[str, str, ManifestInvalid]] = {}
-        """Holds commits whose files are wrong, and how they were read: to read them again gives the same."""
+        """Holds each source's invalid commit, how it was read, and the error. Reading it again would give the same error."""
 
     def forget(self, uid: str) -> None:
         """Drops what was read for a source that is gone."""
@@ -145,7 +145,7 @@ class CommitReader(Generic[R]):
 
     async def read(self, source: Obj, resolved: R) -> ReadCommit:
         """Returns what the commit describes. Raises ManifestInvalid."""
-        uid, reading = source["metadata"]["uid"], _kept_as(source)
+        uid, reading = source["metadata"]["uid"], _cache_key(source)
         known, now_s = self._commits.get(uid), asyncio.get_running_loop().time()
         if known is not None and (known.commit, known.reading) == (resolved.commit, reading) and now_s < known.expires_s:
             return known
@@ -160,7 +160,7 @@ class CommitReader(Generic[R]):
             raise
         try:
             described, remarks = _without_own_namespace(contents.objects, source["metadata"]["namespace"])
-            left_out, warnings = _ruled(source, resolved.commit, described)
+            left_out, warnings = _apply_rulings(source, resolved.commit, described)
             by_identity = _by_identity(described, source["metadata"]["namespace"])
         except ManifestInvalid as error:
             refusal = ManifestInvalid([remark_without(cause, contents.secrets) for cause in error.errors], hint=error.hint)
@@ -200,7 +200,7 @@ class CommitReader(Generic[R]):
         return without_secrets(message, self._commits[uid].secrets) if uid in self._commits else message
 
     async def _contents(self, source: Obj, resolved: R, applied: str = "") -> CommitContents:
-        """The child process gets the namespace's Secrets only if a file of Flux asks for one."""
+        """Reads a commit. The child process gets the namespace's Secrets only if a file of Flux asks for one."""
         contents = await self._git.read(source, resolved, applied=applied)
         if not contents.wants_stored:
             return contents
@@ -208,12 +208,12 @@ class CommitReader(Generic[R]):
         return await self._git.read(source, resolved, applied=applied, stored=stored)
 
     async def neighbour(self, other: Obj, source: Obj, resolved: R | None) -> frozenset[Identity]:
-        """Returns what ``other`` describes, for ``source``.
+        """Returns the objects that ``other`` describes, for the sync of ``source``.
 
-        For a suspended one nothing is asked. Then what it has applied counts, or what ``resolved`` has for it where both follow
-        the same ref: a file that was moved there goes on running.
+        The server of a suspended source is not asked, and its inventory counts instead. But if both follow the same ref, its
+        files are read from ``resolved``, so that an object whose file was moved there keeps running.
         """
-        where = other["metadata"]["namespace"]
+        namespace = other["metadata"]["namespace"]
         if not other["spec"].get("suspend"):
             resolved = await self._git.resolve(other)
         elif resolved is None or any(other["spec"].get(key) != source["spec"].get(key) for key in ("url", "ref")):
@@ -222,13 +222,15 @@ class CommitReader(Generic[R]):
             key = {"ageKey": (other["spec"].get("credentials") or {}).get("ageKey")}
             other = {**other, "spec": {**other["spec"], "credentials": (source["spec"].get("credentials") or {}) | key}}
         known = self._commits.get(other["metadata"]["uid"])
-        if known is not None and (known.commit, known.reading) == (resolved.commit, _kept_as(other)):
+        if known is not None and (known.commit, known.reading) == (resolved.commit, _cache_key(other)):
             return frozenset(known.objects)
-        return frozenset(identity_of(_in_namespace(one.obj, where)) for one in (await self._contents(other, resolved)).objects)
+        return frozenset(
+            identity_of(_in_namespace(described.obj, namespace)) for described in (await self._contents(other, resolved)).objects
+        )
 
 
 def read_as(source: Obj) -> str:
-    """Returns a digest of what besides the commit decides what is read."""
+    """Returns a digest of the settings that decide, besides the commit, what is read."""
     spec = source["spec"]
     return digest_of([spec.get("path", ""), spec.get("ignore") or [], spec.get("verify")])
 
@@ -239,7 +241,7 @@ def is_new_commit(source: Obj, commit: str) -> bool:
     return commit != status.get("lastAppliedCommit") or reading != status.get("lastAppliedAs", reading)
 
 
-def _ruled(source: Obj, commit: str, objects: Sequence[Described]) -> tuple[set[Identity], list[FieldError]]:
+def _apply_rulings(source: Obj, commit: str, objects: Sequence[Described]) -> tuple[set[Identity], list[FieldError]]:
     """Returns the objects that their marks leave out, and the warnings. Raises ManifestInvalid for refusals in a new commit.
 
     A commit that a node of an earlier release has applied stays in force, without its refused objects.
@@ -257,11 +259,15 @@ def _ruled(source: Obj, commit: str, objects: Sequence[Described]) -> tuple[set[
     return left_out, [error._replace(message=f"refused in the next commit: {error.message}") for error in refusals] + warnings
 
 
-def _kept_as(source: Obj) -> str:
-    """A writer chooses its source's uid, and its server the commit's name. So a kept commit names repository and namespace."""
+def _cache_key(source: Obj) -> str:
+    """Returns a digest that says for which sources a cached commit is valid.
+
+    A source's author chooses its uid, and its server chooses the commit's name. So the digest also covers the repository and the
+    namespace.
+    """
     spec, metadata = source["spec"], source["metadata"]
-    anew = [(spec.get("credentials") or {}).get("ageKey"), (spec.get("request") or {}).get("at")]
-    return digest_of([read_as(source), spec.get("url"), metadata["namespace"], syncs_as_editor(source), anew])
+    reread_triggers = [(spec.get("credentials") or {}).get("ageKey"), (spec.get("request") or {}).get("at")]
+    return digest_of([read_as(source), spec.get("url"), metadata["namespace"], syncs_as_editor(source), reread_triggers])
 
 
 def _without_own_namespace(objects: Sequence[Described], namespace: str) -> tuple[list[Described], list[FieldError]]:
@@ -289,22 +295,26 @@ def _by_identity(objects: Sequence[Described], namespace: str) -> dict[Identity,
 
     An account that may write a source may write in its namespace; the account that applies it may be allowed more.
     """
-    found: dict[Identity, tuple[Obj, Described]] = {}
+    by_identity: dict[Identity, tuple[Obj, Described]] = {}
     errors = []
-    for one in objects:
-        obj = _in_namespace(one.obj, namespace)
+    for described in objects:
+        obj = _in_namespace(described.obj, namespace)
         identity = identity_of(obj)
         if identity[1] != namespace:
             message = f"{named(identity)} is not in namespace {namespace}: a GitSource writes nothing outside of its own"
             message += ", so follow this file from a GitSource there, or change its namespace"
-            errors.append(FieldError("", message, one.file, one.line))
-        if known := found.get(identity):
-            first = known[1]
-            errors.append(FieldError("", f"{named(identity)} is described in {first.file}:{first.line}, too", one.file, one.line))
-        found[identity] = obj, one
+            errors.append(FieldError("", message, described.file, described.line))
+        if earlier := by_identity.get(identity):
+            first = earlier[1]
+            errors.append(
+                FieldError(
+                    "", f"{named(identity)} is described in {first.file}:{first.line}, too", described.file, described.line
+                )
+            )
+        by_identity[identity] = obj, described
     if errors:
         raise ManifestInvalid(errors, hint=NOTHING_APPLIED)
-    return found
+    return by_identity
 
 
 def _in_namespace(obj: Obj, namespace: str) -> Obj:
@@ -316,7 +326,10 @@ def _in_namespace(obj: Obj, namespace: str) -> Obj:
 
 
 def _digest(obj: Obj, source: Obj) -> str:
-    """The status shows this digest, and readers could test guesses on it. So it has no Secret's data, and the key as salt."""
+    """Returns an object's digest for the status.
+
+    Readers could test guesses against it. So it leaves out a Secret's data, and has the age key as its salt.
+    """
     covered = obj["metadata"] if obj["kind"] == "Secret" else masked(obj)
     key = (source["spec"].get("credentials") or {}).get("ageKey")
     return digest_of([key, covered] if key else covered)

@@ -1,7 +1,7 @@
 """Deletes a GitSource: with ``deletionPolicy: Delete`` its finalizer keeps it until what was applied from it is gone.
 
-The node that acts for the namespace at that time does the work, also when another node began it: what is left to do stands in the
-source itself. Of a suspended source nothing is removed.
+The node that acts for the namespace at that time does the work, also when another node began it: the source itself records what
+is left to do. The objects of a suspended source are not removed.
 """
 
 from collections.abc import Callable
@@ -37,7 +37,7 @@ class SourceDeletion:
     async def finish(self, source: Obj) -> bool:
         """Does the work for a source that is being deleted, and returns whether none is left.
 
-        What keeps it back is in its status.
+        If the work fails, the source's status says why.
         """
         finalizers = source["metadata"].get("finalizers") or []
         if FINALIZER not in finalizers:
@@ -45,7 +45,7 @@ class SourceDeletion:
         try:
             if not (source.get("spec") or {}).get("suspend"):
                 await self._remover.remove_all(source)
-            await self._set(source, [one for one in finalizers if one != FINALIZER])
+            await self._set(source, [finalizer for finalizer in finalizers if finalizer != FINALIZER])
         except Exception as error:  # noqa: BLE001 - reported and logged; the source is followed on
             await SyncReport(self._sources, source, self._now).failed(error)
             return False

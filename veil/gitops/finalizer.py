@@ -26,7 +26,7 @@ def with_finalizer(source: Obj) -> Obj:
     if metadata.get("deletionTimestamp"):
         return source
     before = metadata.get("finalizers") or []
-    finalizers = [one for one in before if one != FINALIZER] + [FINALIZER] * is_held(source.get("spec"))
+    finalizers = [finalizer for finalizer in before if finalizer != FINALIZER] + [FINALIZER] * is_held(source.get("spec"))
     if set(finalizers) == set(before):
         return source
     rest = {key: value for key, value in metadata.items() if key != "finalizers"}
@@ -34,7 +34,7 @@ def with_finalizer(source: Obj) -> Obj:
 
 
 def terminating(source: Obj, now: str) -> Obj:
-    """Returns the source as it is shown while its finalizer holds up its deletion, since ``now`` unless it says when."""
+    """Returns the source as it is shown while its finalizer delays its deletion. ``now`` is the default for that time."""
     metadata, status = metadata_of(source), source.get("status") or {}
     if metadata.get("deletionTimestamp") and FINALIZER in (metadata.get("finalizers") or ()):
         return source
@@ -45,5 +45,5 @@ def terminating(source: Obj, now: str) -> Obj:
         "finalizers": finalizers,
     }
     state = SyncState(False, BEING_DELETED, _MESSAGE)
-    shown = conditions(status.get("conditions") or (), state, generation=metadata.get("generation", 0), now=now)
-    return {**source, "metadata": {**metadata, **marks}, "status": {**status, "conditions": shown}}
+    new_conditions = conditions(status.get("conditions") or (), state, generation=metadata.get("generation", 0), now=now)
+    return {**source, "metadata": {**metadata, **marks}, "status": {**status, "conditions": new_conditions}}

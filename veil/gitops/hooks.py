@@ -1,4 +1,4 @@
-"""Reads from an object's marks when it is applied, and whether it is a hook. Pure."""
+"""Reads from an object's marks (its annotations and labels) when it is applied, and whether it is a hook. Pure."""
 
 from enum import IntEnum
 
@@ -18,7 +18,7 @@ STORED_PREFIX = "veil-delete-hooks-"
 
 
 class SyncPhase(IntEnum):
-    """Has Argo CD's names, which messages show."""
+    """Lists the phases of a sync. They have Argo CD's names, which messages show."""
 
     PreSync = 0
     Sync = 1
@@ -32,8 +32,8 @@ def _values(obj: Obj, name: str) -> list[str]:
 
 def phases_of(obj: Obj, *events: str) -> list[SyncPhase]:
     """Returns the phases that the marks name for Helm's ``events``, by default for both. Argo CD's mark overrules Helm's."""
-    if named := _values(obj, ARGO_HOOK):
-        return [phase for phase in SyncPhase if phase.name.lower() in named]
+    if argo_phases := _values(obj, ARGO_HOOK):
+        return [phase for phase in SyncPhase if phase.name.lower() in argo_phases]
     phases = []
     for phase, prefix in ((SyncPhase.PreSync, "pre"), (SyncPhase.PostSync, "post")):
         if any(f"{prefix}-{event}" in _values(obj, HELM_HOOK) for event in events or ("install", "upgrade")):
@@ -43,8 +43,8 @@ def phases_of(obj: Obj, *events: str) -> list[SyncPhase]:
 
 def delete_events_of(obj: Obj) -> list[str]:
     """Returns the events of a removal that the marks name, in Helm's spelling."""
-    named = _values(obj, ARGO_HOOK) or _values(obj, HELM_HOOK)
-    return [event for event in (PRE_DELETE, POST_DELETE) if event in named or event.replace("-", "") in named]
+    marked_events = _values(obj, ARGO_HOOK) or _values(obj, HELM_HOOK)
+    return [event for event in (PRE_DELETE, POST_DELETE) if event in marked_events or event.replace("-", "") in marked_events]
 
 
 def is_never_pruned(obj: Obj) -> bool:

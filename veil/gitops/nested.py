@@ -4,7 +4,7 @@ from veil.manifest.validation.explain import MASK
 from veil.types import Obj
 
 PERSONAL = ("request", "suspend")
-"""Holds fields that `veil gitops` sets. They stay as they are unless the repository says otherwise."""
+"""A person sets these fields with `veil gitops`. They stay as they are unless the repository says otherwise."""
 
 
 def with_credentials(shown: Obj, given: Obj, live: Obj) -> Obj:

@@ -1,4 +1,4 @@
-"""Keeps on each object which of its fields Git has said, so that a sync removes those that Git drops, and no others. Pure.
+"""Records on each object which of its fields Git has set, so that a sync removes those that Git drops, and no others. Pure.
 
 A sync writes by server-side apply. Field managers are each node's own, and another home node may act next. So the list travels
 in an annotation, which home nodes share, and the API reads it there.
@@ -21,20 +21,20 @@ SYNC = "veil-gitops"
 """This is the field manager of every sync."""
 
 FROM_GIT = "veil.dev/annotations-from-git"
-"""Holds the names of Git's annotations, which is all that a node of 0.8.0 reads and writes, and then the fields' digests."""
+"""This annotation lists the names of Git's annotations, and then the fields' digests. A node of 0.8.0 knows only the names."""
 
 KEPT_NOTES = ("veil.dev/restartedAt", "kubectl.kubernetes.io/restartedAt", SUPPLIED)
-"""A restart or a home node sets these annotations of a template. To remove one would replace every container."""
+"""A restart or a home node sets these annotations of a template. Removing one would replace every container."""
 
 _FIELDS = "fields="
 _DIGEST_CHARS = 6
 
 _NODES = (WITHHELD, RESERVED_ONLY, TEMPLATE_GENERATION, FROM_GIT, ALIAS)
-"""Nodes set these, whatever an exported manifest says."""
+"""Nodes set these annotations, whatever an exported manifest says."""
 
 
 def as_applied(obj: Obj, source_uid: str, identity: Identity) -> Obj:
-    """Returns the object to send: what the commit says, the list of that, and the source's mark."""
+    """Returns the object to send: the commit's fields, the list of those fields, and the source's mark."""
     sent = deepcopy({part: value for part, value in obj.items() if part != "status"})
     for path, value in fields_of(sent).items():
         if value == {} and "metadata" in path:  # it would stand for the whole map, and undo a restart
@@ -53,15 +53,16 @@ def lists_fields(live: Obj) -> bool:
 
 
 def without_dropped(live: Obj, applied: Obj) -> Obj:
-    """Returns a copy of ``live`` without what Git said before, and does not say in ``applied``.
+    """Returns a copy of ``live`` without the fields that Git set before and that ``applied`` lacks.
 
-    An object without the list is taken over: all of its spec and labels count as Git's, but for what people operate.
+    An object without the list is taken over: all of its spec and labels count as Git's, except for the fields that people set by
+    commands.
     """
     names = (live["metadata"].get("annotations") or {}).get(FROM_GIT, "").split(",")
     text = names[-1].removeprefix(_FIELDS)
     digests = {text[start : start + _DIGEST_CHARS] for start in range(0, len(text), _DIGEST_CHARS)}
 
-    def was_said(path: Path) -> bool:
+    def is_from_git(path: Path) -> bool:
         if path[:2] == ("metadata", "annotations"):
             return path[2] in names
         if not lists_fields(live):
@@ -69,13 +70,15 @@ def without_dropped(live: Obj, applied: Obj) -> Obj:
         return _digest(path) in digests or (is_reserved_only(live) and "resources" in path)
 
     rest = deepcopy(live)
-    for path in sorted(filter(was_said, _said(live) - _said(applied)), key=len):
+    for path in sorted(filter(is_from_git, _said(live) - _said(applied)), key=len):
         remove_field(rest, path)  # a container goes with what others have added to it
     return {"spec": {}} | rest
 
 
 def _said(obj: Obj) -> set[Path]:
-    """Returns the fields, the items of lists, and the maps that hold defaults or mean something while they are empty."""
+    """Returns the paths of the fields, of the items of lists, and of the maps that hold defaults or mean something while they are
+    empty.
+    """
     paths = set()
     for path in fields_of(obj):
         paths.add(path)

@@ -17,7 +17,7 @@ Identity = tuple[str, str, str]
 
 
 def mark(source_uid: str, identity: Identity) -> str:
-    """Returns the label's value on the object ``identity`` of the source with that uid, which is random: the salt."""
+    """Returns the label's value on the object ``identity`` of the source with that uid. The uid is random, and so a salt."""
     return hashlib.sha256("\0".join((source_uid, *identity)).encode()).hexdigest()[:MARK_DIGITS]
 
 

@@ -24,14 +24,14 @@ REMOVED_SHARE_MAX = 0.5
 """What share of several objects a commit may remove without a confirmation."""
 
 ABOUT_TO_BE_MADE = ""
-"""This stands in place of a uid that is not known yet."""
+"""This is the placeholder for a uid that is not known yet."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Neighbour:
     """Describes another source of the namespace.
 
-    ``describes``: the objects of its newest commit, None when that cannot be read.
+    ``describes`` has the objects of its newest commit, or is None if that cannot be read.
     """
 
     name: str
@@ -50,7 +50,7 @@ class DescribedObject(NamedTuple):
     written_as: str = ""
     """This is the kind that the commit has, if that shares its names with others."""
     is_left_out: bool = False
-    """True if a mark keeps the object from being written. What is there of it stays."""
+    """True if a mark keeps the object from being written. If it is stored, it stays."""
     file: str = ""
     line: int = 0
     unit: str = ""
@@ -72,11 +72,11 @@ class Facts:
     uid: str
     """This is the source's own uid."""
     wanted: Mapping[Identity, DescribedObject]
-    """The objects stand in the order in which they are applied."""
+    """Holds the commit's objects, in the order in which they are applied."""
     live: Mapping[Identity, Obj]
-    """Holds what there is of the wanted objects and of the inventory, and perhaps more."""
+    """Holds the stored objects: those that are wanted or in the inventory, and perhaps more."""
     inventory: Mapping[Identity, str] = field(default_factory=dict)
-    """Holds the uids of what was applied, by the status; ABOUT_TO_BE_MADE for what may have been."""
+    """Holds the uids of the applied objects, from the status; ABOUT_TO_BE_MADE for an object that may have been applied."""
     digests: Mapping[Identity, str] = field(default_factory=dict)
     """Holds the digests of what was applied, as the repository described it then."""
     neighbours: Mapping[str, Neighbour] = field(default_factory=dict)
@@ -120,13 +120,13 @@ class SyncPlan:
 
 
 def contested(facts: Facts) -> frozenset[str]:
-    """Returns the uids of the neighbours whose newest commit decides something here: to read a commit costs a fetch."""
+    """Returns the uids of the neighbours whose newest commit affects the plan. Only these are worth a fetch."""
     owners = (_other_owner(facts, identity) for identity in facts.wanted)
     return frozenset(facts.neighbours) if _candidates(facts) else frozenset(uid for uid in owners if uid)
 
 
 def plan(facts: Facts) -> SyncPlan:
-    """Compares the commit with the cluster. ``facts.neighbours`` know what those of :func:`contested` describe."""
+    """Compares the commit with the cluster. The neighbours that :func:`contested` names must have been read."""
     create, change, annotate, drifted, left, claimed = [], [], [], [], [], {}
     hooks = set()
     left_alone = _left_alone(facts)
@@ -150,27 +150,29 @@ def plan(facts: Facts) -> SyncPlan:
                 claimed[identity] = ABOUT_TO_BE_MADE
             continue
         shown = wanted.shown
-        noted, notes = _annotations(live), _annotations(shown)
+        live_annotations, wanted_annotations = _annotations(live), _annotations(shown)
         if _differs(shown, live, is_new=_is_new(facts, identity)):
             change.append(wanted.obj)
             drifted.append(identity)
-        elif noted != notes and not (withheld_from(live) and {**noted, FROM_GIT: ""} == {**notes, FROM_GIT: ""}):
+        elif live_annotations != wanted_annotations and not (
+            withheld_from(live) and {**live_annotations, FROM_GIT: ""} == {**wanted_annotations, FROM_GIT: ""}
+        ):
             if withheld_from(live):
-                annotate.append({**live, "metadata": {**live["metadata"], "annotations": notes}})
+                annotate.append({**live, "metadata": {**live["metadata"], "annotations": wanted_annotations}})
             else:
                 change.append(wanted.obj)
             # A node that takes over may lack the annotations of the one before.
-            if any(notes.get(name) != text for name, text in noted.items() if name != FROM_GIT):
+            if any(wanted_annotations.get(name) != text for name, text in live_annotations.items() if name != FROM_GIT):
                 drifted.append(identity)
         else:
             unchanged[identity] = _uid(live)
             continue
-        if not _is_named(facts, identity, live):
+        if not _is_in_inventory(facts, identity, live):
             claimed[identity] = _uid(live)
     remove, waiting, kept, handed_over = {}, {}, {}, []
-    unread = tuple(one.name for one in facts.neighbours.values() if one.describes is None)
+    unread = tuple(neighbour.name for neighbour in facts.neighbours.values() if neighbour.describes is None)
     for identity, uid in _candidates(facts).items():
-        if any(identity in (one.describes or ()) for one in facts.neighbours.values()):
+        if any(identity in (neighbour.describes or ()) for neighbour in facts.neighbours.values()):
             handed_over.append(identity)
         elif why := why_kept(facts.live[identity]):
             kept[identity] = why
@@ -213,22 +215,22 @@ def _left_alone(facts: Facts) -> set[Identity]:
 
 
 def _differs(shown: Obj, live: Obj, *, is_new: bool) -> bool:
-    """True if spec or labels of the object as it would be shown are others than those of ``live``.
+    """True if spec or labels of the object as it would be shown differ from those of ``live``.
 
-    What this node cannot read of ``live`` is no drift: to write it once more would replace every container. Only what the
-    repository says anew (``is_new``) may have changed it.
+    What this node cannot read of ``live`` is no drift: writing it again would replace every container. Such fields are compared
+    only if the repository has changed the object (``is_new``).
     """
     unread = frozenset[str]() if is_new else withheld_from(live)
-    return _decided(shown, unread) != _decided(live, unread)
+    return _compared_parts(shown, unread) != _compared_parts(live, unread)
 
 
 def _is_new(facts: Facts, identity: Identity) -> bool:
-    """True if the commit says of the object what it did not say when that was applied."""
+    """True if the commit describes the object differently than when it was applied."""
     digest = facts.wanted[identity].digest
     return facts.is_new and not (digest and digest == facts.digests.get(identity))
 
 
-def _decided(obj: Obj, unread: frozenset[str]) -> tuple[object, object]:
+def _compared_parts(obj: Obj, unread: frozenset[str]) -> tuple[object, object]:
     return spec_without(unread, obj) if unread else obj.get("spec") or {}, obj["metadata"].get("labels") or {}
 
 
@@ -246,25 +248,25 @@ def _may_describe(neighbour: Neighbour, identity: Identity) -> bool:
 
 
 def _candidates(facts: Facts) -> dict[Identity, str]:
-    """Returns what is not in the commit any more, is there, and was applied by this source: with its uid."""
+    """Returns the stored objects that this source has applied and that the commit lacks, each with its uid."""
     return {identity: uid for identity, uid in _applied(facts).items() if identity not in facts.wanted}
 
 
 def _applied(facts: Facts) -> dict[Identity, str]:
-    """Returns what is there of the inventory, with its uid.
+    """Returns the objects of the inventory that still exist and are this source's, each with its uid.
 
-    The mark alone says nothing: people export manifests and apply them again.
+    The mark alone is not enough, because people export manifests and apply them again.
     """
-    found = {identity: live for identity in facts.inventory if (live := facts.live.get(identity)) is not None}
+    stored = {identity: live for identity in facts.inventory if (live := facts.live.get(identity)) is not None}
     return {
         identity: _uid(live)
-        for identity, live in found.items()
-        if _is_named(facts, identity, live) and is_owned(live, facts.uid, identity)
+        for identity, live in stored.items()
+        if _is_in_inventory(facts, identity, live) and is_owned(live, facts.uid, identity)
     }
 
 
-def _is_named(facts: Facts, identity: Identity, live: Obj) -> bool:
-    """True if the inventory means this very object."""
+def _is_in_inventory(facts: Facts, identity: Identity, live: Obj) -> bool:
+    """True if the inventory has this object with its uid, or as about to be made."""
     return facts.inventory.get(identity) in (ABOUT_TO_BE_MADE, _uid(live))
 
 
@@ -279,10 +281,12 @@ def _are_many(removed: int, facts: Facts) -> bool:
     """
     if not removed:
         return False
-    known = sum(
+    removable = sum(
         identity in facts.wanted or not why_kept(facts.live[identity])
         for identity in _applied(facts)
         if not holds_hooks(identity)
     )
     is_empty = all(wanted.is_left_out for wanted in facts.wanted.values())
-    return is_empty or (removed > 1 and removed == known) or (known >= SEVERAL and removed > known * REMOVED_SHARE_MAX)
+    return (
+        is_empty or (removed > 1 and removed == removable) or (removable >= SEVERAL and removed > removable * REMOVED_SHARE_MAX)
+    )

@@ -1,4 +1,4 @@
-"""Reports a sync: in the status of its GitSource, and by an event for what people want to hear of.
+"""Reports a sync: in the status of its GitSource, and by events for what people want to know.
 
 The status is written when something in it changes: some of its fields are anchored for the node that acts next. Such a write
 raises the source's generation, and the conditions then follow it.
@@ -36,9 +36,9 @@ class Synced:
     is_new: bool
     """True if this commit was applied for the first time; otherwise what was written had drifted."""
     read_as: str
-    """Holds a digest of what besides the commit decides what it describes."""
+    """Holds a digest of the settings with which the commit was read."""
     rewritten: str = ""
-    """Holds the commit applied before, when the history leads past it."""
+    """Holds the commit that was applied before, if the new one does not descend from it."""
     written: Sequence[Identity] = ()
     removed: Sequence[Identity] = ()
     handed_over: Sequence[Identity] = ()
@@ -98,15 +98,15 @@ class SyncReport:
 
         Returns whether trying again soon can help; otherwise a person has to act.
         """
-        known = foreseen(error)
-        message = f"{known.message} ({known.hint})" if known.hint else known.message
-        is_news = await self._write({}, SyncState(False, known.reason, message, stalled=not known.retryable))
+        failure = foreseen(error)
+        message = f"{failure.message} ({failure.hint})" if failure.hint else failure.message
+        is_news = await self._write({}, SyncState(False, failure.reason, message, stalled=not failure.retryable))
         if is_news:
-            await self._note(known.reason, message, warning=True)
-        return known.retryable
+            await self._note(failure.reason, message, warning=True)
+        return failure.retryable
 
     async def drifted(self, commit: str, identities: Sequence[Identity]) -> None:
-        """Reports objects that differ from the commit, and are to be left so."""
+        """Reports objects that differ from the commit, and that the sync leaves as they are."""
         message = f"commit {_short(commit)} is applied, and these objects differ from it: {listed(identities)}"
         if await self._write({"lastSyncTime": self._now()}, SyncState(True, "Drifted", message)):
             await self._note("Drifted", message, warning=True)
@@ -127,8 +127,8 @@ class SyncReport:
             changes["inventory"] = inventory
         message = f"commit {_short(done.commit)} is applied: {counted(len(done.inventory))}"
         if done.left:
-            kept = ", ".join(f"{named(one.identity)} (GitSource {one.neighbour})" for one in done.left)
-            message += f"; left to another source that describes them, too: {kept}"
+            left_names = ", ".join(f"{named(left.identity)} (GitSource {left.neighbour})" for left in done.left)
+            message += f"; left to another source that describes them, too: {left_names}"
         if done.left_alone:
             message += f"; left alone because of their marks: {listed(done.left_alone)}"
         if done.warnings:
@@ -156,17 +156,17 @@ class SyncReport:
             await self._note("DriftCorrected", f"set back to commit {_short(done.commit)}: {listed(done.written)}", warning=True)
 
     async def _write(self, changes: Obj, state: SyncState) -> bool:
-        """Writes the status, and returns whether its conditions say something else than before. Raises what the API raises."""
+        """Writes the status, and returns whether its conditions have changed. Raises what the API raises."""
         before = self._status.get("conditions") or []
-        shown = conditions(before, state, generation=self._generation, now=self._now())
-        asked = ((self._source.get("spec") or {}).get("request") or {}).get("at")
-        if state.ready is not None and not state.is_under_way and asked:
-            changes = {**changes, "handledRequest": asked}
-        changes = {**changes, "conditions": shown}
+        new_conditions = conditions(before, state, generation=self._generation, now=self._now())
+        requested_at = ((self._source.get("spec") or {}).get("request") or {}).get("at")
+        if state.ready is not None and not state.is_under_way and requested_at:
+            changes = {**changes, "handledRequest": requested_at}
+        changes = {**changes, "conditions": new_conditions}
         changes = {key: value for key, value in changes.items() if self._status.get(key) != value}
         if changes:
             await self._follow_generation(await self._patch(changes), state)
-        return [_said(one) for one in before] != [_said(one) for one in shown]
+        return [_said(condition) for condition in before] != [_said(condition) for condition in new_conditions]
 
     async def _follow_generation(self, source: Obj, state: SyncState) -> None:
         """Gives the conditions the generation of ``source``, unless its spec is not the one that was synced.
@@ -176,8 +176,8 @@ class SyncReport:
         generation = source["metadata"].get("generation", 0)
         if generation > self._generation and source.get("spec") == self._source.get("spec"):
             self._generation = generation
-            shown = conditions(self._status["conditions"], state, generation=generation, now=self._now())
-            await self._patch({"conditions": shown})
+            new_conditions = conditions(self._status["conditions"], state, generation=generation, now=self._now())
+            await self._patch({"conditions": new_conditions})
 
     async def _patch(self, changes: Obj) -> Obj:
         name, namespace = (self._source["metadata"][key] for key in ("name", "namespace"))
@@ -186,7 +186,7 @@ class SyncReport:
         return source
 
     async def _note(self, reason: str, message: str, *, warning: bool = False) -> None:
-        """Events are notes for people: one that cannot be written is missing, and nothing else."""
+        """Writes an event. A failure is only logged, because events are just notes for people."""
         metadata, now = metadata_of(self._source), self._now()
         event: Obj = {
             "apiVersion": EVENTS.api_version,

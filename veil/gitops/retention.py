@@ -13,7 +13,7 @@ def why_kept(obj: Obj) -> str:
 
 
 def why_confirmed(obj: Obj) -> str:
-    """Returns why a person has to agree before the object is removed; empty if nobody has to."""
+    """Returns why a person has to agree before the object is removed; empty if that is not needed."""
     if obj["kind"] == "Workload" and (obj.get("spec") or {}).get("claimsEndWithWorkload"):
         return "its claims would end with it"
     return _marked(obj, Effect.CONFIRMED)

@@ -14,7 +14,7 @@ DIGEST_DIGITS = 12
 
 
 class SyncState(NamedTuple):
-    """Says how a sync stands. ``ready`` None: it goes on, and what was known before still holds."""
+    """Holds the state of a sync. ``ready`` is None while it goes on, and the earlier ``Ready`` condition then stays."""
 
     ready: bool | None
     reason: str
@@ -28,16 +28,16 @@ def conditions(before: Iterable[Obj], state: SyncState, *, generation: int, now:
     """Returns ``Ready``, ``Reconciling`` and ``Stalled``; the time of a condition is when its status last changed."""
     old = {entry["type"]: entry for entry in before}
     message = state.message[:MESSAGE_MAX_CHARS]
-    going_on = state.ready is None or state.is_under_way
-    shown = {
+    is_reconciling = state.ready is None or state.is_under_way
+    contents = {
         "Ready": ("True" if state.ready else "False", state.reason, message),
-        "Reconciling": ("True" if going_on else "False", state.reason, message if going_on else ""),
+        "Reconciling": ("True" if is_reconciling else "False", state.reason, message if is_reconciling else ""),
         "Stalled": ("True" if state.stalled else "False", state.reason, message if state.stalled else ""),
     }
-    observed = dict.fromkeys(shown, generation)
+    observed = dict.fromkeys(contents, generation)
     if state.ready is None:
         ready = old.get("Ready", {"status": "Unknown", "reason": state.reason, "message": message})
-        shown["Ready"] = (ready["status"], ready["reason"], ready["message"])
+        contents["Ready"] = (ready["status"], ready["reason"], ready["message"])
         observed["Ready"] = ready.get("observedGeneration", generation)
     return [
         {
@@ -48,20 +48,22 @@ def conditions(before: Iterable[Obj], state: SyncState, *, generation: int, now:
             "observedGeneration": observed[kind],
             "lastTransitionTime": old[kind]["lastTransitionTime"] if old.get(kind, {}).get("status") == status else now,
         }
-        for kind, (status, reason, text) in shown.items()
+        for kind, (status, reason, text) in contents.items()
     ]
 
 
 def inventory_of(source: Obj) -> dict[Identity, str]:
-    """Returns what the last successful sync has left there, with uids."""
+    """Returns the objects that the status lists as applied, with their uids."""
     entries = (source.get("status") or {}).get("inventory") or []
-    return {(one["kind"], one.get("namespace", ""), one["name"]): one.get("uid", "") for one in entries}
+    return {(entry["kind"], entry.get("namespace", ""), entry["name"]): entry.get("uid", "") for entry in entries}
 
 
 def digests_of(source: Obj) -> dict[Identity, str]:
-    """Returns what tells whether the repository says of an object what it said when that was applied."""
+    """Returns the digest of each object of the inventory, as the repository described it when it was applied."""
     entries = (source.get("status") or {}).get("inventory") or []
-    return {(one["kind"], one.get("namespace", ""), one["name"]): one["digest"] for one in entries if one.get("digest")}
+    return {
+        (entry["kind"], entry.get("namespace", ""), entry["name"]): entry["digest"] for entry in entries if entry.get("digest")
+    }
 
 
 def inventory_entries(inventory: Mapping[Identity, str], digests: Mapping[Identity, str] = MappingProxyType({})) -> list[Obj]:
@@ -90,7 +92,7 @@ def counted(objects: int) -> str:
 
 
 def listed(identities: Iterable[Identity], most: int = 10) -> str:
-    """Returns some objects in a message; of many only the first."""
-    names = [named(one) for one in identities]
+    """Returns the objects' names for a message: the first ``most``, and the number of the others."""
+    names = [named(identity) for identity in identities]
     more = len(names) - most
     return ", ".join(names[:most]) + (f" and {more} more" if more > 0 else "")

@@ -1,8 +1,8 @@
-"""Syncs one GitSource: makes the cluster what the commit describes that its ref names now.
+"""Syncs one GitSource: makes the cluster match the commit that its ref names.
 
-The order makes it safe to die anywhere. The commit is noted as attempted before anything is done, the inventory names an object
-before it is first written, and the commit is noted as applied when all of it is there and all that it removes is gone. Until then
-the next sync compares again, and finds what is left to do.
+The order of the steps makes a crash safe at any point. The commit is noted as attempted before anything is done, the inventory
+names an object before it is first written, and the commit is noted as applied when all of it is there and all that it removes is
+gone. Until then the next sync compares again, and finds what is left to do.
 """
 
 import asyncio
@@ -51,7 +51,7 @@ DELETE_HOOK_LOOK_S = 5.0
 
 
 class SyncOutcome(NamedTuple):
-    """Says how a sync ended. ``retry_soon``: it failed by something that may be over in a moment."""
+    """Says how a sync ended. ``retry_soon`` is True if the cause of its failure may pass in a moment."""
 
     done: bool
     retry_soon: bool = False
@@ -104,7 +104,7 @@ class Syncer(Generic[R]):
         return SyncOutcome(done=again_s is None, again_s=again_s)
 
     async def preview(self, source: Obj) -> Preview:
-        """Returns what the newest commit would change. Nothing is written. Raises what keeps a sync back."""
+        """Returns what the newest commit would change. Nothing is written. Raises the errors that would stop a sync."""
         _require_valid(source)
         resolved = await self._git.resolve(source)
         described = await self._reader.read(source, resolved)
@@ -117,18 +117,19 @@ class Syncer(Generic[R]):
         return Preview(commit=resolved.commit, changes=changes, needs_word=step.needs_word)
 
     async def remove_all(self, source: Obj) -> None:
-        """Removes what a deleted source has applied, but for what others describe and what needs a person's agreement.
+        """Removes what a deleted source has applied, except what others describe and what needs a person's agreement.
 
         Raises RemovalFailed, RemovalWaits, and for its delete hooks StepWaits and StepFailed.
         """
         facts, step = await self._plan(source, None)
         remove, waiting = (
-            {one: uid for one, uid in part.items() if one not in step.guarded} for part in (step.remove, step.waiting)
+            {identity: uid for identity, uid in part.items() if identity not in step.guarded}
+            for part in (step.remove, step.waiting)
         )
         await self._prune(source, facts, replace(step, remove=remove, waiting=waiting), units=())
 
     async def _sync(self, source: Obj, report: SyncReport) -> float | None:
-        """Returns when to look again if a step is not healthy yet."""
+        """Runs one sync. Returns the seconds until the next look if a step is not healthy yet, else None."""
         status, spec = source.get("status") or {}, source["spec"]
         resolved = await self._git.resolve(source)
         commit, before = resolved.commit, status.get("lastAppliedCommit", "")
@@ -193,7 +194,10 @@ class Syncer(Generic[R]):
         return None
 
     async def _wait(self, uid: str, described: ReadCommit, obstacle: SyncObstacle, report: SyncReport) -> float:
-        """Returns when to look again. Raises StepFailed. An overdue step that gets healthy later still lets the sync go on."""
+        """Reports that a step is awaited, and returns the seconds until the next look. Raises StepFailed.
+
+        An overdue step that gets healthy later still lets the sync go on.
+        """
         awaited, now_s = (described.commit, obstacle.step), asyncio.get_running_loop().time()
         if uid not in self._waiting or self._waiting[uid][0] != awaited:
             self._waiting[uid] = awaited, now_s
@@ -212,14 +216,16 @@ class Syncer(Generic[R]):
     async def _plan(
         self, source: Obj, described: ReadCommit | None, resolved: R | None = None, *, is_new: bool = True
     ) -> tuple[Facts, SyncPlan]:
-        """Sources that this node cannot read yet count as others that cannot be read."""
+        """Gathers the facts and plans the sync. A source that this node cannot read yet counts as an unreadable neighbour."""
         metadata, inventory = metadata_of(source), inventory_of(source)
         wanted = dict(described.objects) if described else {}
         live, readable = await self._live(source, (*wanted, *inventory))
-        there = [obj for (kind, where, _), obj in live.items() if (kind, where) == (GITSOURCES.kind, metadata["namespace"])]
+        namespace_sources = [
+            obj for (kind, where, _), obj in live.items() if (kind, where) == (GITSOURCES.kind, metadata["namespace"])
+        ]
         others = {
             obj["metadata"]["uid"]: obj["metadata"]["name"]
-            for obj in there
+            for obj in namespace_sources
             if obj["metadata"]["uid"] != metadata["uid"] and not obj["metadata"].get("deletionTimestamp")
         }
         for identity in suspended_objects(source, described.units if described else ()) & live.keys():
@@ -238,27 +244,29 @@ class Syncer(Generic[R]):
             neighbours={uid: Neighbour(name=name) for uid, name in others.items()},
             is_new=is_new,
         )
-        asked = contested(facts)
-        concerned = [obj for obj in readable if obj["metadata"]["uid"] in asked]
-        read = await asyncio.gather(*(self._neighbour(other, source, resolved) for other in concerned))
-        return facts, plan(replace(facts, neighbours={**facts.neighbours, **dict(read)}))
+        contested_uids = contested(facts)
+        contested_sources = [obj for obj in readable if obj["metadata"]["uid"] in contested_uids]
+        neighbours = await asyncio.gather(*(self._neighbour(other, source, resolved) for other in contested_sources))
+        return facts, plan(replace(facts, neighbours={**facts.neighbours, **dict(neighbours)}))
 
     async def _live(self, source: Obj, identities: Iterable[Identity]) -> tuple[dict[Identity, Obj], list[Obj]]:
-        """Returns what there is in the namespaces of the source and of ``identities``; the GitSources that can be read.
+        """Returns the objects in the namespaces of the source and of ``identities``, and the GitSources that can be read.
 
         The API for sources shows these with their credentials, and may not show the others.
         """
         namespace = source["metadata"]["namespace"]
         live = await self._cluster.read({namespace, *(identity[1] for identity in identities)} - {""})
         readable = [obj for obj in (await self._sources.list(GITSOURCES, namespace))["items"] if not withheld_from(obj)]
-        named = {"apiVersion": GITSOURCES.api_version, "kind": GITSOURCES.kind}
-        return live | {(GITSOURCES.kind, namespace, obj["metadata"]["name"]): {**named, **obj} for obj in readable}, readable
+        type_fields = {"apiVersion": GITSOURCES.api_version, "kind": GITSOURCES.kind}
+        return live | {
+            (GITSOURCES.kind, namespace, obj["metadata"]["name"]): {**type_fields, **obj} for obj in readable
+        }, readable
 
     async def _neighbour(self, other: Obj, source: Obj, resolved: R | None) -> tuple[str, Neighbour]:
-        """Returns ``other``, with its uid, as ``source`` has to know it.
+        """Returns the uid of ``other``, and what the sync of ``source`` needs to know of it.
 
-        What it describes is left open when its server does not answer soon: no source waits long for another. To suspend it is
-        the way out.
+        If its server does not answer soon, what it describes stays unknown: no source waits long for another. Suspending
+        ``other`` ends that.
         """
         metadata, describes = metadata_of(other), None
         try:
@@ -282,8 +290,8 @@ class Syncer(Generic[R]):
             return await self._trials[facts.uid].write(identity, facts.wanted[identity])
 
         for kinds in APPLIED_TOGETHER:
-            turn = [identity for identity in changed if identity[0] in kinds]
-            done, refused = await together(write, turn)
+            batch = [identity for identity in changed if identity[0] in kinds]
+            done, refused = await together(write, batch)
             written |= done
             failed |= refused
         if failed:
@@ -313,7 +321,7 @@ class Syncer(Generic[R]):
 
 
 def _require_valid(source: Obj) -> None:
-    """Raises ManifestInvalid for one that came into the store past admission: it fails alone."""
+    """Raises ManifestInvalid for an invalid source that got into the store without admission, so that only it fails."""
     from veil.manifest.validation.validate import validate_object  # the controllers need it for GitSources only
 
     metadata = {key: source["metadata"][key] for key in ("name", "namespace")}

@@ -33,13 +33,13 @@ class Trials:
     ) -> dict[Identity, DescribedObject]:
         """Returns the objects as they would be shown.
 
-        Raises ManifestInvalid if the API refuses one of a new commit. Of an applied commit such an object fails alone, when it
-        is written.
+        Raises ManifestInvalid if the API refuses an object of a new commit. In a commit that was applied before, only that object
+        fails, when it is written.
         """
         self._answers = {identity: answer for identity, answer in self._answers.items() if identity in wanted}
         shown, failed = await together(lambda identity: self._try(identity, wanted[identity], live.get(identity)), wanted)
-        if passing := [refusal for refusal in failed.values() if refusal.retryable]:
-            raise passing[0]
+        if temporary_errors := [refusal for refusal in failed.values() if refusal.retryable]:
+            raise temporary_errors[0]
         if failed and is_new:
             raise _invalid(wanted, failed)
         for identity in failed:
@@ -83,7 +83,10 @@ def _question(described: DescribedObject, live: Obj | None) -> str:
 
 
 def _as_listed(answer: Obj, sent: Obj, live: Obj | None) -> Obj:
-    """An answer masks credentials, and words lists as kubectl last wrote them. Its generation says whether the spec changes."""
+    """Returns the API's answer in the form of a listed object, so that it can be compared with ``live``.
+
+    An answer masks credentials, and writes lists as kubectl last wrote them. Its generation says whether the spec changes.
+    """
     if sent["kind"] == GITSOURCES.kind:
         return {**answer, "spec": nested.with_credentials(answer["spec"], sent["spec"], (live or {}).get("spec") or {})}
     if live and live["metadata"].get("generation", 0) == answer["metadata"].get("generation"):

@@ -1,6 +1,6 @@
 """Reports unforeseen errors: a person learns that there was one, and the log says where.
 
-The words of such an error are left out of both. They come from libraries, which put URLs and headers into them.
+The error's own message is left out of both. It comes from a library, which may put URLs and headers into it.
 """
 
 import logging

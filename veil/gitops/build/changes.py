@@ -15,7 +15,7 @@ from veil.gitops.build.tree import EntryKind
 from veil.manifest.values.located import Located, Path
 
 SCALED = ("Workload", "Deployment", "StatefulSet")
-"""Holds kinds that have a number of replicas."""
+"""These kinds have a number of replicas."""
 
 
 def changed(
@@ -46,11 +46,13 @@ class _Changes:
         for path, entry in kustomization.items("images"):
             results = [with_image(obj, entry, kustomization.origin(path)) for obj in objects]
             objects = [obj for obj, _ in results]
-            self._require(any(found for _, found in results), (*path, "name"), f"no container has the image {entry['name']}")
+            self._require(
+                any(has_matched for _, has_matched in results), (*path, "name"), f"no container has the image {entry['name']}"
+            )
         return objects
 
     def _patched(self, objects: list[BuiltObject], entry: dict[str, Any], path: Path, inline: Path) -> list[BuiltObject]:
-        """Changes the objects by the patches of an entry at ``path``; ``inline`` is where they are written out, if they are."""
+        """Changes the objects by the patches of an entry at ``path``; ``inline`` is the path of its inline patches."""
         with self._problems.collected(self._kustomization.located, path):
             for patch in self._patches(entry, inline):
                 with self._problems.collected(patch):
@@ -61,33 +63,33 @@ class _Changes:
         if ("path" in entry) == ("patch" in entry):
             raise InvalidInput("needs either path or patch")
         if "patch" in entry:
-            found = patches.inline(entry["patch"], self._kustomization.located, inline, self._kustomization.source)
+            documents = patches.inline(entry["patch"], self._kustomization.located, inline, self._kustomization.source)
         else:
             path, kind = self._kustomization.find(self._files, entry["path"])
             if kind is not EntryKind.FILE:
                 raise InvalidInput(f"{entry['path']} is a folder, not a patch")
-            found = self._files.documents(path)
-        if not found:
+            documents = self._files.documents(path)
+        if not documents:
             raise InvalidInput("there is no patch in it")
-        return found
+        return documents
 
     def _patched_by(self, objects: list[BuiltObject], patch: Located, target: Path) -> list[BuiltObject]:
         if target:
-            meant = targeted(objects, self._kustomization.located, target)
-            self._require(bool(meant), target, "matches no object")
+            targets = targeted(objects, self._kustomization.located, target)
+            self._require(bool(targets), target, "matches no object")
         else:
-            meant = patches.the_named(objects, patch, all_read=not self._problems)
-        chosen = {id(obj) for obj in meant}
+            targets = patches.the_named(objects, patch, all_read=not self._problems)
+        chosen = {id(obj) for obj in targets}
         results = [patches.patched(obj, patch) if id(obj) in chosen else obj for obj in objects]
         return [obj for obj in results if obj is not None]
 
     def _scaled(self, objects: list[BuiltObject], entry: dict[str, Any], path: Path) -> list[BuiltObject]:
-        meant = {id(obj) for obj in objects if obj.kind in SCALED and entry["name"] in (obj.name, *obj.names)}
-        self._require(bool(meant), (*path, "name"), f"there is no {', '.join(SCALED[:-1])} or {SCALED[-1]} {entry['name']}")
+        target_ids = {id(obj) for obj in objects if obj.kind in SCALED and entry["name"] in (obj.name, *obj.names)}
+        self._require(bool(target_ids), (*path, "name"), f"there is no {', '.join(SCALED[:-1])} or {SCALED[-1]} {entry['name']}")
         origin = self._kustomization.origin((*path, "count"))
-        return [obj.put(("spec", "replicas"), entry["count"], origin) if id(obj) in meant else obj for obj in objects]
+        return [obj.put(("spec", "replicas"), entry["count"], origin) if id(obj) in target_ids else obj for obj in objects]
 
-    def _require(self, found: bool, path: Path, message: str) -> None:
-        """A change of nothing is a wrong name, unless what it means could not be read."""
-        if not found and not self._problems:
+    def _require(self, has_matched: bool, path: Path, message: str) -> None:
+        """Reports a change that matches nothing. After another problem it does not, because the target may be unreadable."""
+        if not has_matched and not self._problems:
             self._problems.add(self._kustomization.located.error(path, message))

@@ -16,7 +16,7 @@ BYTES_MAX = 128 * 1024 * 1024
 
 
 class CommitFiles:
-    """Reads the files of one commit. Paths that are given out have no link in them."""
+    """Reads the files of one commit. The paths that it returns have no link in them."""
 
     def __init__(self, tree: Tree, decrypt: Callable[[str, bytes], bytes]) -> None:
         self._decrypt = decrypt
@@ -50,7 +50,7 @@ class CommitFiles:
         return real, self.folder(folder)[name] if real else EntryKind.FOLDER
 
     def _missing(self, path: str) -> str:
-        """Returns which name of ``path`` is not there, and which one is like it."""
+        """Returns a message that says which part of ``path`` is missing, and suggests a similar name."""
         here = ""
         for name in path.split("/"):
             known = self.folder(here)

@@ -1,4 +1,4 @@
-"""Generates a kustomization's ConfigMaps and Secrets from files and texts, with names that say what is in them."""
+"""Generates a kustomization's ConfigMaps and Secrets from files and texts, with a digest of the content in their names."""
 
 import base64
 import hashlib
@@ -29,7 +29,7 @@ _LETTERS = str.maketrans("013ae", "ghkmt")
 """This is Kubernetes' spelling of a digest, which makes no words."""
 
 _GO_ESCAPES = str.maketrans({char: f"\\u{ord(char):04x}" for char in "<>&\u2028\u2029"})
-"""What Go's JSON has in another way than Python's."""
+"""Go's JSON escapes these characters, and Python's does not."""
 
 
 def generated(
@@ -46,20 +46,22 @@ def generated(
 
 
 def _added(objects: list[BuiltObject], new: BuiltObject, behavior: str) -> list[BuiltObject]:
-    known = [obj for obj in objects if obj.kind == new.kind and new.name in (obj.name, *obj.names) and _is_near(obj, new)]
-    if behavior in ("create", "unspecified") and not known:
+    namesakes = [
+        obj for obj in objects if obj.kind == new.kind and new.name in (obj.name, *obj.names) and _is_in_namespace_of(obj, new)
+    ]
+    if behavior in ("create", "unspecified") and not namesakes:
         return [*objects, new]
     if behavior in ("create", "unspecified"):
-        raise InvalidInput(f"{new.kind} {new.name} already exists, in {known[0].begins}: give this one `behavior: merge`")
-    if len(known) != 1:
-        others = f"{len(known)} objects have that name" if known else "there is none"
+        raise InvalidInput(f"{new.kind} {new.name} already exists, in {namesakes[0].begins}: give this one `behavior: merge`")
+    if len(namesakes) != 1:
+        others = f"{len(namesakes)} objects have that name" if namesakes else "there is none"
         raise InvalidInput(f"`behavior: {behavior}` needs one {new.kind} {new.name} of resources, and {others}")
-    return [_over(obj, new, behavior) if obj is known[0] else obj for obj in objects]
+    return [_over(obj, new, behavior) if obj is namesakes[0] else obj for obj in objects]
 
 
-def _is_near(obj: BuiltObject, new: BuiltObject) -> bool:
-    """True if the object is or was in the namespace that the generator says."""
-    return not (said := new.value["metadata"].get("namespace")) or obj.value["metadata"].get("namespace") == said
+def _is_in_namespace_of(obj: BuiltObject, new: BuiltObject) -> bool:
+    """True if the generator names no namespace, or that of ``obj``."""
+    return not (namespace := new.value["metadata"].get("namespace")) or obj.value["metadata"].get("namespace") == namespace
 
 
 def _over(obj: BuiltObject, new: BuiltObject, behavior: str) -> BuiltObject:
@@ -116,7 +118,7 @@ class _Generator:
         return BuiltObject(value=value, file=origin.file, lines={(): origin.line}, changed=changed, has_digest=not is_plain)
 
     def _stored(self, content: bytes) -> tuple[str, str]:
-        """Returns the field that has ``content``, and how."""
+        """Returns the field in which ``content`` is stored, and its text there."""
         if self._kind == "ConfigMap":
             try:
                 return "data", content.decode()
@@ -181,10 +183,7 @@ def _base64(content: bytes) -> str:
 
 
 def digest_of(obj: BuiltObject) -> str:
-    """Returns what kustomize puts behind the name of a generated object: another one for each content.
-
-    The name does not count.
-    """
+    """Returns the digest that kustomize appends to the name of a generated object. It covers the content, and not the name."""
     value = obj.value
     hashed = {"kind": obj.kind, "name": "", "data": value.get("data") or ""}
     if obj.kind == "Secret":

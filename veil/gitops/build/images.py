@@ -25,18 +25,18 @@ class ImageName(NamedTuple):
 
 
 def with_image(obj: BuiltObject, change: dict[str, Any], origin: Origin) -> tuple[BuiltObject, bool]:
-    """Returns the object with one entry of `images`, and whether the entry meant any of its containers."""
-    found = False
+    """Returns the object with one entry of `images`, and whether the entry matched any of its containers."""
+    has_matched = False
     for path, text in list(_images(obj.value)):
         image = ImageName.of(text)
         if image.name == change["name"]:
-            found = True
+            has_matched = True
             obj = obj.put(path, str(_changed(image, change)), origin)
-    return obj, found
+    return obj, has_matched
 
 
 def _changed(image: ImageName, change: dict[str, Any]) -> ImageName:
-    """A new tag or digest takes the place of both."""
+    """Applies one entry of `images`. A new tag or digest replaces both the old tag and the old digest."""
     tag, digest = change.get("newTag", ""), change.get("digest", "")
     if tag or digest:
         image = ImageName(image.name, tag, digest)

@@ -65,7 +65,7 @@ class Kustomization:
         return Origin(self.located.file, self.located.line_of(path))
 
     def find(self, files: CommitFiles, name: str, above: tuple[str, ...] = ()) -> tuple[str, EntryKind]:
-        """Returns what an entry means: a file or folder of the same commit, not one of ``above``. Nothing is ever connected to.
+        """Returns the file or folder of the same commit that an entry names. It must not be one of ``above``, or remote.
 
         Raises NotFound, InvalidInput.
         """
@@ -84,12 +84,12 @@ class Kustomization:
 
 def kustomization_in(files: CommitFiles, folder: str) -> str:
     """Returns the path of the folder's kustomization file; empty without one."""
-    found = [name for name in NAMES if files.folder(folder).get(name, EntryKind.FOLDER) is not EntryKind.FOLDER]
-    return join(folder, found[0]) if found else ""
+    names = [name for name in NAMES if files.folder(folder).get(name, EntryKind.FOLDER) is not EntryKind.FOLDER]
+    return join(folder, names[0]) if names else ""
 
 
 def read(files: CommitFiles, folder: str, path: str, problems: Problems) -> Kustomization:
-    """Returns the fields of the kustomization file at ``path`` that are right; the others go to ``problems``.
+    """Returns the fields of the kustomization file at ``path`` that are valid; the others go to ``problems``.
 
     Raises ManifestInvalid.
     """
@@ -98,15 +98,15 @@ def read(files: CommitFiles, folder: str, path: str, problems: Problems) -> Kust
         if name in files.folder(folder) and join(folder, name) != path:
             raise invalid(nowhere, (), f"is beside {name}: keep one of them")
     real, _ = files.find(path)
-    found = files.documents(real)
-    if len(found) != 1:
-        raise invalid(nowhere, (), "has several documents" if found else "is empty: name the manifests under resources")
-    for error in _errors(found[0]):
+    documents = files.documents(real)
+    if len(documents) != 1:
+        raise invalid(nowhere, (), "has several documents" if documents else "is empty: name the manifests under resources")
+    for error in _errors(documents[0]):
         problems.add(error)
     known = schema("Kustomization")["properties"]
-    fields = found[0].value.items() if isinstance(found[0].value, dict) else ()
-    right = {field: value for field, value in fields if conforms(value, known.get(field, False))}
-    return Kustomization(folder, replace(found[0], value=right), files.text(real).decode("utf-8-sig").splitlines())
+    fields = documents[0].value.items() if isinstance(documents[0].value, dict) else ()
+    valid_fields = {field: value for field, value in fields if conforms(value, known.get(field, False))}
+    return Kustomization(folder, replace(documents[0], value=valid_fields), files.text(real).decode("utf-8-sig").splitlines())
 
 
 def _errors(located: Located) -> Iterator[FieldError]:
@@ -114,10 +114,10 @@ def _errors(located: Located) -> Iterator[FieldError]:
     if not isinstance(value, dict):
         yield located.error((), "is not a kustomization: it has no fields")
         return
-    said = {key: item for key, item in value.items() if item is not None}
-    for field in [field for field in said if field in _ELSEWHERE]:
-        if said.pop(field) not in ([], {}):
+    fields = {key: item for key, item in value.items() if item is not None}
+    for field in [field for field in fields if field in _ELSEWHERE]:
+        if fields.pop(field) not in ([], {}):
             yield located.error((field,), f"is not supported: {_ELSEWHERE[field]}")
-    checked = replace(located, value=said)
-    for error in schema_errors(said, "Kustomization"):
+    checked = replace(located, value=fields)
+    for error in schema_errors(fields, "Kustomization"):
         yield from explain(checked, tuple(error.absolute_path), error)

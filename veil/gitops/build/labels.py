@@ -45,7 +45,7 @@ _SELECTORS_IF_THERE: Mapping[str, tuple[str, ...]] = {
 
 
 def templates(value: dict[str, Any], part: str) -> Iterator[Path]:
-    """Yields where the pods of an object have ``part`` (labels or annotations). None for a Workload: its pods have its own."""
+    """Yields where the pods of an object have ``part`` (labels or annotations). A Workload has none: its pods get its own."""
     if value.get("apiVersion") == API_VERSION:
         return
     for template in _TEMPLATES.get(value["kind"], ()):

@@ -12,7 +12,8 @@ from veil.manifest.values.located import Path
 def with_metadata(obj: BuiltObject, kustomization: Kustomization) -> BuiltObject:
     """Returns the object with the kustomization's namespace, names, labels and annotations.
 
-    Cluster-wide kinds get no namespace. Namespaces keep their names, but Kubernetes' own is the one where the objects go.
+    Cluster-wide kinds get no namespace. A Namespace gets no prefix or suffix, but one in Kubernetes' form (``v1``) is renamed to
+    the kustomization's namespace.
     """
     if namespace := kustomization.get("namespace"):
         if obj.kind not in CLUSTER_WIDE:
@@ -26,17 +27,17 @@ def with_metadata(obj: BuiltObject, kustomization: Kustomization) -> BuiltObject
             obj = obj.put(("metadata", "name"), obj.name + suffix, kustomization.origin(("nameSuffix",)))
     for path, entry in kustomization.items("labels"):
         selecting = entry.get("includeSelectors", False)
-        places = _labelled(obj, selectors=selecting, pods=selecting or entry.get("includeTemplates", False))
-        obj = _noted(obj, places, entry["pairs"], kustomization, (*path, "pairs"))
+        places = _label_places(obj, selectors=selecting, pods=selecting or entry.get("includeTemplates", False))
+        obj = _with_pairs(obj, places, entry["pairs"], kustomization, (*path, "pairs"))
     if common := kustomization.get("commonLabels"):
-        obj = _noted(obj, _labelled(obj, selectors=True, pods=True), common, kustomization, ("commonLabels",))
+        obj = _with_pairs(obj, _label_places(obj, selectors=True, pods=True), common, kustomization, ("commonLabels",))
     if common := kustomization.get("commonAnnotations"):
         places = [("metadata", "annotations"), *templates(obj.value, "annotations")]
-        obj = _noted(obj, places, common, kustomization, ("commonAnnotations",))
+        obj = _with_pairs(obj, places, common, kustomization, ("commonAnnotations",))
     return obj
 
 
-def _labelled(obj: BuiltObject, *, selectors: bool, pods: bool) -> list[Path]:
+def _label_places(obj: BuiltObject, *, selectors: bool, pods: bool) -> list[Path]:
     """Returns where an object gets labels."""
     places: list[Path] = [("metadata", "labels")]
     places += templates(obj.value, "labels") if pods else ()
@@ -44,7 +45,7 @@ def _labelled(obj: BuiltObject, *, selectors: bool, pods: bool) -> list[Path]:
     return places
 
 
-def _noted(
+def _with_pairs(
     obj: BuiltObject, places: Iterable[Path], pairs: dict[str, str], kustomization: Kustomization, path: Path
 ) -> BuiltObject:
     for place in places:

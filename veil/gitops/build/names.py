@@ -59,20 +59,20 @@ OF_OTHERS: Mapping[str, Mapping[str, tuple[str, ...]]] = {
 
 
 def followed(objects: Sequence[BuiltObject], problems: Problems) -> list[BuiltObject]:
-    """Returns ``objects`` under their last names, and everywhere these names instead of those that they had before."""
-    named = [_with_digest(obj) for obj in objects]
-    if not any(obj.names - {obj.name} for obj in named):
-        return named
-    known: dict[tuple[str, str, str], list[BuiltObject]] = {}
-    for obj in named:
+    """Returns ``objects`` under their final names, and with every reference to an earlier name updated."""
+    renamed = [_with_digest(obj) for obj in objects]
+    if not any(obj.names - {obj.name} for obj in renamed):
+        return renamed
+    by_name: dict[tuple[str, str, str], list[BuiltObject]] = {}
+    for obj in renamed:
         for name in {obj.name, *obj.names}:
-            known.setdefault((obj.kind, _namespace(obj.kind, obj), name), []).append(obj)
+            by_name.setdefault((obj.kind, _namespace(obj.kind, obj), name), []).append(obj)
     results = []
-    for obj in named:
+    for obj in renamed:
         for kind, path in _references(obj):
             with problems.collected(obj):
-                others = known.get((kind, _namespace(kind, obj), str(at(obj.value, path))), [])
-                if others and (name := _meant(others, obj, path).name) != at(obj.value, path):
+                candidates = by_name.get((kind, _namespace(kind, obj), str(at(obj.value, path))), [])
+                if candidates and (name := _meant(candidates, obj, path).name) != at(obj.value, path):
                     obj = obj.put(path, name, obj.origin(path))
         results.append(obj)
     return results
@@ -93,7 +93,7 @@ def _references(obj: BuiltObject) -> Iterator[tuple[str, Path]]:
 
 
 def _meant(others: Sequence[BuiltObject], obj: BuiltObject, path: Path) -> BuiltObject:
-    """Returns which of the objects that have or had the name ``obj`` means: one of the nearest folder. Raises ManifestInvalid."""
+    """Returns the object of ``others`` that a reference in ``obj`` means: the nearest by folder. Raises ManifestInvalid."""
     nearest = max(_nearness(other, obj) for other in others)
     near = [other for other in others if _nearness(other, obj) == nearest]
     near = [other for other in near if other.name == at(obj.value, path)] or near
@@ -103,10 +103,10 @@ def _meant(others: Sequence[BuiltObject], obj: BuiltObject, path: Path) -> Built
 
 
 def _nearness(other: BuiltObject, obj: BuiltObject) -> tuple[int, int]:
-    """Returns how many kustomizations both are made by, and how many more the other one is."""
+    """Returns a sort key: how many kustomizations both went through, then the negated number of the other's further ones."""
     common = 0
-    for one, two in zip(other.within, obj.within, strict=False):
-        if one != two:
+    for others_number, own_number in zip(other.within, obj.within, strict=False):
+        if others_number != own_number:
             break
         common += 1
     return common, common - len(other.within)

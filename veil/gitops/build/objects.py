@@ -1,6 +1,6 @@
 """Reads plain manifests, and builds kustomizations where the real kustomize cannot.
 
-Everything that is wrong is found in one go. The rules are kustomize's, with what is Veil's own in `veil explain kustomization`.
+Everything that is wrong is found in one go. The rules are kustomize's, and `veil explain kustomization` lists Veil's own.
 """
 
 from collections.abc import Sequence
@@ -31,7 +31,7 @@ CHART = "Chart.yaml"
 
 
 class OwnBuild:
-    """Runs one build. A problem does not end it: what has one is left out of what follows.
+    """Runs one build. A problem does not end it: the part that has the problem is left out of the later steps.
 
     ``ignore`` names files and folders that are no manifests, as .gitignore does.
     """
@@ -47,7 +47,7 @@ class OwnBuild:
     # where objects come from
 
     def resource(self, path: str, kind: EntryKind, above: tuple[str, ...]) -> list[BuiltObject]:
-        """Returns the objects of a file or folder. ``above``: the folders of the kustomizations that lead there."""
+        """Returns the objects of a file or folder. ``above`` has the folders of the kustomizations that lead there."""
         if kind is EntryKind.FILE:
             return self._manifest(path, "remove it from resources")
         self.files.count(path)
@@ -58,10 +58,10 @@ class OwnBuild:
             self._kustomizations += 1
             number = self._kustomizations
             return [replace(obj, within=(number, *obj.within)) for obj in self._kustomized(kustomization, [], above)]
-        found = []
+        objects = []
         for manifest in self.manifests_below(path):
-            found += self._manifest(manifest, "name it under `ignore` in the GitSource if it is something else")
-        return found
+            objects += self._manifest(manifest, "name it under `ignore` in the GitSource if it is something else")
+        return objects
 
     def is_chart(self, folder: str) -> bool:
         return CHART in self.files.folder(folder) and not self._ignored.is_ignored(CHART)
@@ -74,16 +74,16 @@ class OwnBuild:
     def manifests_below(self, folder: str, *, as_flux: bool = False) -> list[str]:
         """Returns the files of a folder without a kustomization; each once, whichever links lead there.
 
-        ``as_flux``: a folder with a kustomization is returned in place of its files, and is no error.
+        With ``as_flux``, a folder with a kustomization is returned in place of its files, and is no error.
         """
-        found: dict[str, None] = {}
+        manifests: dict[str, None] = {}
         seen = {folder}
         waiting = [(folder, "")]
         while waiting:
-            real, shown = waiting.pop()
+            real, relative_path = waiting.pop()
             inner = []
             for name, kind in self.files.folder(real).items():
-                path, where = join(shown, name), Located(None, join(real, name))
+                path, where = join(relative_path, name), Located(None, join(real, name))
                 if name.startswith(".") or kind is EntryKind.SUBMODULE or self._ignored.is_ignored(path):
                     if kind is not EntryKind.FILE or name.lower().endswith(SUFFIXES):
                         self.left_out.append(where.file)
@@ -96,7 +96,7 @@ class OwnBuild:
                         self.left_out.append(where.file)
                         continue
                     if kind is EntryKind.FOLDER and as_flux and kustomization_in(self.files, target):
-                        found[target] = None
+                        manifests[target] = None
                     elif kind is EntryKind.FOLDER and self.is_chart(target) and not self._ignored.is_ignored(join(path, CHART)):
                         raise invalid(
                             where, (), "is a chart of Helm: follow that folder, or name it in a HelmRelease and under `ignore`"
@@ -108,9 +108,9 @@ class OwnBuild:
                         way_out = f"follow {real}, or give {folder or 'the root'} one that names it"
                         raise invalid(where, (), f"is below a folder without a kustomization: {way_out}")
                     elif kind is EntryKind.FILE and name.lower().endswith(SUFFIXES):
-                        found[target] = None
+                        manifests[target] = None
             waiting += reversed(inner)
-        return list(found)
+        return list(manifests)
 
     def _manifest(self, path: str, way_out: str) -> list[BuiltObject]:
         """Returns the objects of a file that a kustomization can change."""
@@ -124,29 +124,29 @@ class OwnBuild:
 
     def manifest(self, path: str, way_out: str) -> list[BuiltObject]:
         """Returns the objects of a file, unchecked."""
-        found = []
+        objects = []
         with self.problems.collected(Located(None, path)):
-            for located in (one for document in self.files.documents(path) for one in document.listed()):
+            for located in (item for document in self.files.documents(path) for item in document.listed()):
                 self._objects += 1
                 if self._objects > OBJECTS_MAX:
                     raise LimitExceeded(f"with {path} there are more than OBJECTS_MAX={OBJECTS_MAX} objects: split the source")
                 with self.problems.collected(located):
                     if not isinstance(located.value, dict) or not {"apiVersion", "kind"} & located.value.keys():
                         raise invalid(located, (), f"is not a manifest, it has neither apiVersion nor kind: {way_out}")
-                    found.append(BuiltObject.of(located))
-        return found
+                    objects.append(BuiltObject.of(located))
+        return objects
 
     # what a kustomization makes of them
 
     def _kustomized(self, kustomization: Kustomization, given: list[BuiltObject], above: tuple[str, ...]) -> list[BuiltObject]:
-        """Returns a kustomization's objects. ``given``: those of the kustomization that names a component."""
+        """Returns a kustomization's objects. For a component, ``given`` has those of the kustomization that names it."""
         objects, above = list(given), (*above, kustomization.folder)
         if len(above) > BASES_DEPTH_MAX:
             raise LimitExceeded(f"{kustomization.folder} is more than BASES_DEPTH_MAX={BASES_DEPTH_MAX} kustomizations deep")
         for path, name in (*kustomization.items("resources"), *kustomization.items("bases")):
             with self.problems.collected(kustomization.located, path):
-                found = self.resource(*kustomization.find(self.files, name, above), above)
-                objects += [replace(obj, via=(*obj.via, kustomization.origin(path))) for obj in found]
+                resource_objects = self.resource(*kustomization.find(self.files, name, above), above)
+                objects += [replace(obj, via=(*obj.via, kustomization.origin(path))) for obj in resource_objects]
         objects = generated(objects, kustomization, self.files, self.problems)
         for path, name in kustomization.items("components"):
             with self.problems.collected(kustomization.located, path):

@@ -41,7 +41,7 @@ class BuiltObject(Located):
     within: tuple[int, ...] = ()
     """Holds the kustomizations that it went through, by their numbers in this build, the last one first."""
     has_digest: bool = False
-    """True if its name will say what is in it."""
+    """True if its name will end with a digest of its content."""
     twin: Any = None
     """Holds the value that a chart gave the second time, if that differs."""
     unit: str = ""
@@ -84,14 +84,14 @@ class BuiltObject(Located):
         return replace(self, value=_put(self.value, path, value), changed={**self.changed, path: origin}, names=names)
 
     def become(self, value: dict[str, Any], origin: Origin, patch: Located | None = None) -> "BuiltObject":
-        """Returns the object as a patch has made it. What is new in it stands in ``patch``, or at ``origin``."""
+        """Returns the object as a patch has made it. Its new parts are traced to ``patch``, or else to ``origin``."""
         changed = dict(_traced(value, _Part(self.value, ()), _Part(patch.value, ()) if patch else None, self, patch, origin))
         names = self.names | {self.name}
         return replace(self, value=value, lines={(): self.begins.line}, typed={}, changed=changed, names=names)
 
 
 def _put(value: Any, path: Path, new: Any) -> Any:
-    """What has another form than it should stays as it is: the object's schema names it."""
+    """Returns ``value`` with ``new`` at ``path``. A part of the wrong type stays as it is, for the schema to report."""
     if not path:
         return new
     step = path[0]
@@ -113,7 +113,10 @@ class _Part(NamedTuple):
 def _traced(
     value: Any, old: _Part | None, new: _Part | None, before: BuiltObject, patch: Located | None, origin: Origin, path: Path = ()
 ) -> Iterator[tuple[Path, Origin]]:
-    """Yields the place of ``value`` at ``path`` and of all in it. ``old`` and ``new``: the same part before, and in the patch."""
+    """Yields the origin of ``value``, which is at ``path``, and of all that is in it.
+
+    ``old`` is the same part before the patch, and ``new`` the same part in the patch.
+    """
     if old is not None and (isinstance(value, (dict, list)) or old.value == value):
         yield path, before.origin(old.path)
     elif new is not None and patch is not None:
@@ -127,7 +130,7 @@ def _traced(
 
 
 def _parts(whole: _Part | None, path: Path) -> dict[Hashable, _Part]:
-    """Returns what is in ``whole``, by what tells it from its neighbours. ``path`` is where that is in the object."""
+    """Returns what is in ``whole``, by key, merge key or index. ``path`` is where that is in the object."""
     if whole is not None and isinstance(whole.value, dict):
         return {key: _Part(item, (*whole.path, key)) for key, item in whole.value.items()}
     if whole is not None and isinstance(whole.value, list):
@@ -143,7 +146,7 @@ def copied(value: Any) -> Any:
 
 
 def has_metadata(value: dict[str, Any]) -> bool:
-    """True if an object has what a kustomization goes by. The rest may come from patches."""
+    """True if an object has the fields by which a kustomization finds and changes it. The rest may come from patches."""
     metadata, texts = value.get("metadata"), ("apiVersion", "kind")
     return (
         all(isinstance(value.get(key), str) for key in texts)

@@ -16,11 +16,11 @@ from veil.manifest.values.located import Located, Path
 
 
 def inline(text: str, around: Located, path: Path, source: Sequence[str]) -> list[Located]:
-    """Returns the patches that stand in a kustomization itself, at ``path``, with the lines of that file (``source``)."""
+    """Returns the patches that are written in a kustomization itself, at ``path``, with the lines of that file (``source``)."""
     key = around.line_of(path)
     is_block = source[key - 1].partition(" #")[0].rstrip().rstrip("+-0123456789").endswith(("|", ">")) if key else False
-    found = documents("\n" * (key if is_block else key - 1) + text, around.file)
-    return found if is_block else [replace(patch, lines=dict.fromkeys(patch.lines, key)) for patch in found]
+    patches = documents("\n" * (key if is_block else key - 1) + text, around.file)
+    return patches if is_block else [replace(patch, lines=dict.fromkeys(patch.lines, key)) for patch in patches]
 
 
 def the_named(objects: Sequence[BuiltObject], patch: Located, *, all_read: bool) -> list[BuiltObject]:
@@ -34,24 +34,24 @@ def the_named(objects: Sequence[BuiltObject], patch: Located, *, all_read: bool)
     metadata = value.get("metadata") if isinstance(value, dict) else None
     if not isinstance(metadata, dict) or "name" not in metadata or "kind" not in value:
         raise invalid(patch, (), "does not say what it changes: give it kind and metadata.name, or a target")
-    found = named(objects, value)
-    if len(found) > 1:
-        raise invalid(patch, ("metadata", "name"), _ambiguous(found, metadata["name"]))
-    if not found and all_read:
+    matches = named(objects, value)
+    if len(matches) > 1:
+        raise invalid(patch, ("metadata", "name"), _ambiguous(matches, metadata["name"]))
+    if not matches and all_read:
         others = [obj.name for obj in objects if obj.kind == value["kind"]]
         raise invalid(
             patch,
             ("metadata", "name"),
             f"there is no {value['kind']} {metadata['name']} for this patch{near(str(metadata['name']), others)}",
         )
-    return found
+    return matches
 
 
-def _ambiguous(found: Sequence[BuiltObject], name: str) -> str:
-    names = sorted({obj.name for obj in found})
+def _ambiguous(matches: Sequence[BuiltObject], name: str) -> str:
+    names = sorted({obj.name for obj in matches})
     if len(names) == 1:
-        return f"{len(found)} objects are called {name}: name the namespace too"
-    return f"{len(found)} objects were called {name}: write the current name, {' or '.join(names)}"
+        return f"{len(matches)} objects are called {name}: name the namespace too"
+    return f"{len(matches)} objects were called {name}: write the current name, {' or '.join(names)}"
 
 
 def patched(obj: BuiltObject, patch: Located) -> BuiltObject | None:
@@ -73,7 +73,7 @@ def patched(obj: BuiltObject, patch: Located) -> BuiltObject | None:
 
 
 def _without_identity(patch: dict[str, Any]) -> dict[str, Any]:
-    """A merge patch says by these which object it means, and changes none of them."""
+    """Returns a merge patch without apiVersion, kind, name and namespace, which only select its object."""
     rest = {key: item for key, item in patch.items() if key not in ("apiVersion", "kind")}
     if isinstance(metadata := rest.get("metadata"), dict):
         rest["metadata"] = {key: item for key, item in metadata.items() if key not in ("name", "namespace")}

@@ -8,7 +8,7 @@ from veil.manifest.values.located import Located, Path
 
 
 class Problems:
-    """Collects the problems of a build, which goes on after each; only a passed limit ends it."""
+    """Collects the problems of a build, which goes on after each; only an exceeded limit ends it."""
 
     def __init__(self) -> None:
         self._errors: list[FieldError] = []
@@ -26,7 +26,7 @@ class Problems:
 
     @contextmanager
     def collected(self, located: Located, path: Path = ()) -> Iterator[None]:
-        """Keeps what is raised inside. What has no place of its own gets that of ``path`` in ``located``."""
+        """Collects the errors that the block raises. An error without a place of its own gets that of ``path`` in ``located``."""
         try:
             yield
         except ManifestInvalid as invalid:

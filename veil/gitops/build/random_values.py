@@ -1,7 +1,7 @@
-"""Keeps what a chart draws by chance, such as a password or a certificate, the same from sync to sync. Pure.
+"""Keeps the random values that a chart generates, such as a password or a certificate, the same from sync to sync. Pure.
 
-A chart is rendered twice. A field that differs is random, and keeps the value that the stored object has. So no seed is stored,
-and every home node comes to the same objects.
+A chart is rendered twice, and each result is called a *draw*. A field that differs is random, and keeps the value that the stored
+object has. So no seed is stored, and every home node comes to the same objects.
 """
 
 import base64
@@ -74,7 +74,7 @@ def with_stored_draws(drawn: Mapping[Identity, Drawn], live: Mapping[Identity, O
     in_use: dict[str, str] = {}
     for obj, path, first, second, stored in sorted(fields, key=lambda field: (len(str(field[2])), field[4] is None)):
         value = _replaced(first, in_use)
-        if stored is not None and value != _replaced(second, in_use):  # chance has a part that no shorter field explains
+        if stored is not None and value != _replaced(second, in_use):  # no shorter field explains its random part
             value = stored
             if all(isinstance(text, str) for text in (first, second, stored)) and len(first) >= TRACED_MIN_CHARS:
                 in_use |= {first: stored, second: stored}

@@ -40,17 +40,17 @@ def targeted(objects: Sequence[BuiltObject], located: Located, path: Path) -> li
 def named(objects: Sequence[BuiltObject], patch: dict[str, Any]) -> list[BuiltObject]:
     """Returns the objects that a merge patch names by kind and name, and by namespace if it has one.
 
-    A name that an object has now means that one, and no other that had it before.
+    A name that an object has now means only that object, even if another had it before.
     """
     metadata = metadata_of(patch)
-    found = [
+    matches = [
         obj
         for obj in objects
         if obj.kind == patch["kind"]
         and metadata["name"] in (obj.name, *obj.names)
         and metadata.get("namespace", _namespace(obj)) == _namespace(obj)
     ]
-    return [obj for obj in found if obj.name == metadata["name"]] or found
+    return [obj for obj in matches if obj.name == metadata["name"]] or matches
 
 
 def _namespace(obj: BuiltObject) -> str:
@@ -83,9 +83,9 @@ def _by_name(text: str) -> Test:
     return lambda obj: any(fits(name) for name in (obj.name, *obj.names))
 
 
-def _by(text: str, of: Callable[[BuiltObject], str]) -> Test:
+def _by(text: str, field_of: Callable[[BuiltObject], str]) -> Test:
     fits = _matcher(text)
-    return lambda obj: fits(of(obj))
+    return lambda obj: fits(field_of(obj))
 
 
 def _by_notes(text: str, part: str) -> Test:

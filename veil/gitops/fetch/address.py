@@ -12,13 +12,13 @@ from veil.outbound.servers import Server
 from veil.types import Secret
 
 ANY_USERNAME = "git"
-"""This name is sent with a token, since servers want some name and look at none."""
+"""This user name is sent with a token. Servers require a name, but ignore it."""
 
 
 class Credentials(msgspec.Struct, frozen=True, kw_only=True):
     """Holds a user name and a password, a token (as the password alone), or the private key for ssh.
 
-    Nothing of it can be printed.
+    The password and the key cannot be printed.
     """
 
     username: str = ""

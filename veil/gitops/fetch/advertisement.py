@@ -1,4 +1,4 @@
-"""Parses what a Git server says of its refs, and writes the question: the bytes of protocols 0 and 2, over any carrier."""
+"""Parses a Git server's list of refs, and writes the request for it, in protocols 0 and 2 and for any transport."""
 
 from collections.abc import Sequence
 from io import BytesIO
@@ -21,14 +21,14 @@ FLUSH, DELIMITER = b"0000", b"0001"
 
 
 class Greeting(NamedTuple):
-    """Holds a server's first words: all its refs (protocol 0), or a question for the wanted ones (protocol 2)."""
+    """Holds the result of a server's first message: all its refs (protocol 0), or our request for some (protocol 2)."""
 
     refs: dict[str, str]
     ask: bytes = b""
 
 
 def greeting(data: bytes, prefixes: Sequence[str]) -> Greeting:
-    """Parses a server's first words. Raises an exception of dulwich's or ValueError if they are no greeting."""
+    """Parses a server's first message. Raises an exception of dulwich's or ValueError if it is malformed."""
     protocol = _reading(data)
     first = protocol.read_pkt_line()
     if first is not None and first.startswith(SERVICE):
@@ -48,8 +48,8 @@ def greeting(data: bytes, prefixes: Sequence[str]) -> Greeting:
 def answer(data: bytes) -> dict[str, str]:
     """Returns the refs that were asked for."""
     refs, _, peeled = read_pkt_refs_v2(_reading(data).read_pkt_seq())
-    found = {name.decode(errors="replace"): value.decode() for name, value in refs.items() if value is not None}
-    return found | {name.decode(errors="replace") + PEELED: value.decode() for name, value in peeled.items()}
+    ids = {name.decode(errors="replace"): value.decode() for name, value in refs.items() if value is not None}
+    return ids | {name.decode(errors="replace") + PEELED: value.decode() for name, value in peeled.items()}
 
 
 def _reading(data: bytes) -> Protocol:

@@ -20,8 +20,8 @@ def newest(names: Collection[str], wanted: str) -> str:
     versions = sorted((version, name) for name in names if (version := version_of(name.replace("_", "+"))))
     if fitting := [name for version, name in versions if version in allowed]:
         return fitting[-1]
-    there = f"the newest is {versions[-1][1]}" if versions else "it has none of that name"
-    raise InvalidInput(f"no version in the range {allowed}; {there}", hint="correct the chart's name or version")
+    detail = f"the newest is {versions[-1][1]}" if versions else "it has none of that name"
+    raise InvalidInput(f"no version in the range {allowed}; {detail}", hint="correct the chart's name or version")
 
 
 def entries_of(index: bytes, chart: str) -> dict[str, dict[str, str]]:

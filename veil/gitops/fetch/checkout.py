@@ -27,7 +27,7 @@ log = logging.getLogger(__name__)
 SAID_MAX_CHARS = 2000
 
 _BY_MEMORY = (-signal.SIGSEGV, -signal.SIGABRT, -signal.SIGKILL)
-"""How a process ends that runs out of memory inside a library (msgspec 0.22 does not check), or that the system ends for it."""
+"""A process ends with these codes if it runs out of memory in a library (msgspec 0.22 does not check), or is killed for it."""
 
 
 async def checkout(
@@ -77,7 +77,7 @@ async def _ask(request: FetchRequest) -> FetchAnswer:
     )
     try:
         async with asyncio.timeout(deadline_s):
-            data, said = await process.communicate(fetchd.encode(request))
+            data, stderr = await process.communicate(fetchd.encode(request))
     except TimeoutError:
         raise FetchTimeout(
             f"{request.remote.host} did not give the commit {request.resolved.commit[:12]} in {deadline_s:.0f} s",
@@ -87,16 +87,16 @@ async def _ask(request: FetchRequest) -> FetchAnswer:
         with contextlib.suppress(ProcessLookupError):
             os.killpg(process.pid, signal.SIGKILL)  # ssh too
         await process.wait()
-    if words := redacted(said.decode(errors="replace"), request.remote.credentials).strip():
-        log.info("fetching from %s: %s", request.remote.host, words[-SAID_MAX_CHARS:])
+    if error_text := redacted(stderr.decode(errors="replace"), request.remote.credentials).strip():
+        log.info("fetching from %s: %s", request.remote.host, error_text[-SAID_MAX_CHARS:])
     try:
         return msgspec.json.decode(data, type=FetchAnswer)
     except msgspec.DecodeError:
-        raise _death(request, process.returncode, words) from None
+        raise _death(request, process.returncode, error_text) from None
 
 
-def _death(request: FetchRequest, code: int | None, words: str) -> VeilError:
+def _death(request: FetchRequest, code: int | None, error_text: str) -> VeilError:
     if code in _BY_MEMORY:
         return fetchd.out_of_memory(request)
-    last = words.splitlines()[-1] if words else "no output"
+    last = error_text.splitlines()[-1] if error_text else "no output"
     return GitUnavailable(f"the process that fetches ended with code {code}: {last}", hint="see the node's log")

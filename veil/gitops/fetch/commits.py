@@ -45,16 +45,16 @@ class CommitTree:
         self._folders: dict[ObjectID, dict[str, tuple[EntryKind, ObjectID]]] = {}
 
     def folder(self, path: str) -> list[TreeEntry]:
-        found = self._find(path)
-        if found.kind is not EntryKind.FOLDER:
+        entry = self._find(path)
+        if entry.kind is not EntryKind.FOLDER:
             raise NotFound(f"{path} is a file, not a folder")
-        return [TreeEntry(name, kind) for name, (kind, _) in sorted(self._entries(found.id).items())]
+        return [TreeEntry(name, kind) for name, (kind, _) in sorted(self._entries(entry.id).items())]
 
     def read(self, path: str) -> bytes:
-        *way, found = self._way(path)
-        if found.kind is not EntryKind.FILE:
+        *way, entry = self._way(path)
+        if entry.kind is not EntryKind.FILE:
             raise NotFound(f"{path or 'the root'} is a folder, not a file")
-        content = self._blob(found.id, way)
+        content = self._blob(entry.id, way)
         if content is None or len(content) > MANIFEST_MAX_BYTES:
             raise _invalid(path, f"more than MANIFEST_MAX_BYTES={MANIFEST_MAX_BYTES} bytes")
         if content.startswith(_LFS_POINTER):

@@ -124,21 +124,23 @@ class Downloads(ExitStack):
         return asyncio.run(web_file(url, self._trusting(url, login), self._hosts, login_for=login_for or url))
 
     def _trusting(self, url: str, login: SourceLogin) -> SourceLogin:
-        """The GitSource's authority counts for all of its server."""
+        """Returns ``login`` with a certificate authority. The GitSource's own is the default for every address on its server."""
         own = self._followed[0].ca if self._followed and urlsplit(url).hostname == self._followed[0].host else ""
         return {"ca.crt": login.get("caFile", own), **login}
 
     @contextmanager
     def _asking(self, what: str) -> Iterator[None]:
-        """Words each failure so that the build can add its file. An address may hold a password or a token."""
-        self.were_asked, shown = True, re.sub(r"(?<=//)[^/]*@|\?.*", "", what)
+        """Turns each failure into InvalidInput, to which the build adds its file. It hides the address's login and query."""
+        self.were_asked, safe_address = True, re.sub(r"(?<=//)[^/]*@|\?.*", "", what)
         try:
             yield
         except VeilError as error:
             hint = error.hint.replace("imagePullSecrets, or VEIL_REGISTRY_CREDENTIALS", "secretRef")
-            raise InvalidInput(f"{shown} cannot be fetched: {error.message}", hint=hint) from None
+            raise InvalidInput(f"{safe_address} cannot be fetched: {error.message}", hint=hint) from None
         except (ValueError, TimeoutError, re.error, msgspec.DecodeError):
-            raise InvalidInput(f"{shown} cannot be fetched: no usable answer", hint="check the address and the ref") from None
+            raise InvalidInput(
+                f"{safe_address} cannot be fetched: no usable answer", hint="check the address and the ref"
+            ) from None
 
 
 def _chosen(ref: Mapping[str, str]) -> tuple[str, str]:

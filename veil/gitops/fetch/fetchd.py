@@ -69,7 +69,7 @@ class FetchLimits:
 
 
 class FetchRequest(msgspec.Struct, kw_only=True, forbid_unknown_fields=True):
-    """Holds what the parent wants."""
+    """Holds the parent's request."""
 
     remote: Remote
     resolved: ResolvedRef
@@ -110,7 +110,7 @@ class FetchAnswer(RenderedFolder, kw_only=True):
     signers: list[str] = []
     """Names the signers of what had to be signed."""
     history_rewritten: bool = False
-    """The branch no longer continues the commit that runs."""
+    """True if the branch does not continue the commit that runs."""
     failure: FetchFailure | None = None
 
 
@@ -165,27 +165,27 @@ def _conceal(kind: type, value: Any) -> object:
 
 def _answer(request: FetchRequest) -> FetchAnswer:
     resolved, folder = request.resolved, Path(request.folder)
-    repository, rest = _repository(request)
+    repository, fetcher = _repository(request)
     with contextlib.closing(repository):
         commit = _commit(repository, resolved)
         signers = signatures.verify(request.verify, repository, resolved, folder) if request.verify else []
         moved_tag = request.verify is not None and resolved.ref.startswith(TAGS) and resolved.ref == request.applied.ref
-        held = moved_tag or resolved.ref.startswith(BRANCHES)
-        rewritten = bool(request.applied.commit) and held and not _continues(request)
+        must_continue = moved_tag or resolved.ref.startswith(BRANCHES)
+        rewritten = bool(request.applied.commit) and must_continue and not _continues(request)
         if rewritten and request.verify and not request.applied.confirmed:
             raise RewriteNeedsConfirmation(
                 f"{resolved.ref.removeprefix(BRANCHES).removeprefix(TAGS)} was rewritten:"
                 f" {resolved.commit[:12]} does not continue {request.applied.commit[:12]}",
                 hint="an old signature stays valid, so you have to confirm this commit",
             )
-        tree = CommitTree(repository.object_store, commit.tree, rest.bring if rest else None)
+        tree = CommitTree(repository.object_store, commit.tree, fetcher.bring if fetcher else None)
         with Downloads(request.remote.hosts, folder, (request.remote, resolved)) as servers:
             rendered = render(tree, request.scope, servers, RenderPrograms(memory_bytes=request.limits.memory_bytes))
         return FetchAnswer(**msgspec.structs.asdict(rendered), signers=signers, history_rewritten=rewritten)
 
 
 def _repository(request: FetchRequest) -> tuple[Repo, partial_clone.FileFetcher | None]:
-    """Returns one that has the commit, and what brings its files unless they are there."""
+    """Returns a repository that has the commit, and a fetcher for its files unless they are there already."""
     remote, resolved = request.remote, request.resolved
     if remote.parts.scheme == "file":
         return Repo(remote.path), None
@@ -208,8 +208,8 @@ def _commit(repository: Repo, resolved: ResolvedRef) -> Commit:
 def _continues(request: FetchRequest) -> bool:
     """True if the commit that runs is an ancestor of the new one.
 
-    The server is told that the old one is here, and sends what the new one has more. Where the old one is an ancestor, a way
-    through the new commits ends at it. A server that does not know the old one any more sends everything: that is not waited for.
+    The server is told that the old commit is here, and sends only the newer ones. If the old one is an ancestor, a path through
+    the new commits ends at it. A server that does not know the old one sends everything, so that fetch has a size limit.
     """
     remote, new, old = request.remote, ObjectID(request.resolved.commit.encode()), ObjectID(request.applied.commit.encode())
     if remote.parts.scheme == "file":
@@ -236,7 +236,7 @@ def _continues(request: FetchRequest) -> bool:
 
 
 def _limit(request: FetchRequest) -> None:
-    """More memory is a MemoryError, a larger file an OSError."""
+    """Limits this process, so that too much memory raises MemoryError, and too large a file raises OSError."""
     resource.setrlimit(resource.RLIMIT_DATA, (request.limits.memory_bytes, request.limits.memory_bytes))
     resource.setrlimit(resource.RLIMIT_FSIZE, (request.limits.disk_bytes, request.limits.disk_bytes))
     signal.signal(signal.SIGXFSZ, signal.SIG_IGN)

@@ -24,7 +24,7 @@ _NONE_GIVEN = "check the URL; a private repository needs spec.credentials with a
 
 @lru_cache(maxsize=64)
 def trust(ca: str) -> ssl.SSLContext:
-    """Returns one context for each authority: connections are kept by it, and reading the system's certificates takes 20 ms."""
+    """Returns one context for each authority, because connections are pooled by it, and making one takes 20 ms."""
     try:
         return ssl.create_default_context(cadata=ca or None)
     except (ssl.SSLError, ValueError) as error:
@@ -32,7 +32,7 @@ def trust(ca: str) -> ssl.SSLContext:
 
 
 def address(remote: Remote) -> str:
-    """Returns the repository's URL as it goes over the line: what is not ASCII is quoted."""
+    """Returns the repository's URL as it is sent: what is not ASCII is quoted."""
     return str(URL(remote.url)).rstrip("/")
 
 
@@ -67,15 +67,15 @@ def followed(remote: Remote, url: str, status: int, location: str | None) -> str
 def refusal(remote: Remote, status: int, location: str | None, content_type: str) -> VeilError | None:
     """Returns why an answer is not one of Git's; None if it is."""
     host, login = remote.host, remote.credentials.login()
-    credentials = _RENEW if login else _NONE_GIVEN
+    credentials_hint = _RENEW if login else _NONE_GIVEN
     if status in (401, 403, 407):
-        given = "does not accept the credentials" if login else "wants credentials"
-        return AuthenticationFailed(f"{host} {given} (HTTP {status})", hint=credentials)
+        problem = "does not accept the credentials" if login else "wants credentials"
+        return AuthenticationFailed(f"{host} {problem} (HTTP {status})", hint=credentials_hint)
     if 300 <= status < 400:
         to = urlsplit(urljoin(remote.url, location or ""))
         return AuthenticationFailed(
             f"{host} redirects to {to.scheme}://{to.hostname}{to.path} instead of the repository (HTTP {status})",
-            hint=f"{credentials}; if the repository has moved, change its URL",
+            hint=f"{credentials_hint}; if the repository has moved, change its URL",
         )
     if status in (404, 410):
         return RepositoryNotFound(
@@ -85,7 +85,7 @@ def refusal(remote: Remote, status: int, location: str | None, content_type: str
     if status != 200:
         return GitUnavailable(f"{host} answers with HTTP {status}", hint="Veil tries again")
     if content_type.startswith("text/html"):
-        return AuthenticationFailed(f"{host} answers with a web page, probably a login page", hint=credentials)
+        return AuthenticationFailed(f"{host} answers with a web page, probably a login page", hint=credentials_hint)
     if not content_type.startswith("application/x-git-"):
         return RepositoryNotFound(f"{host} does not speak Git's protocol at {remote.path}", hint="check the URL")
     return None

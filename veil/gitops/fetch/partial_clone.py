@@ -1,6 +1,6 @@
 """Fetches large repositories in parts: their folders first, and of their files only those that the build reads.
 
-One whose files below 1 MB are few comes whole, since every further question costs time.
+A repository with few files below 1 MB is fetched whole, because every further request costs time.
 """
 
 from collections.abc import Sequence
@@ -27,7 +27,7 @@ class FileFetcher:
     """Brings files of the commit ``want`` into ``repository``, which has its folders."""
 
     def __init__(self, remote: Remote, repository: Repo, want: str, path: str) -> None:
-        """``path``: the folder that is followed. All of it is brought at once, and of the folders around it single files."""
+        """``path`` is the followed folder, which is fetched all at once. Files in the folders above it come one by one."""
         self._remote = remote
         self._repository = repository
         self._want = want
@@ -36,8 +36,8 @@ class FileFetcher:
         self._is_whole = False
 
     def bring(self, way: Sequence[Found], file: ObjectID) -> None:
-        """Fetches a file that is read, and with it what is likely to be read next. ``way``: the folders that lead there."""
-        followed, around = next((one for one in way if one.path == self._path), None), way[-1]
+        """Fetches a file that is read, and with it what is likely to be read next. ``way`` has the folders above it."""
+        followed, around = next((folder for folder in way if folder.path == self._path), None), way[-1]
         alone = followed is None and f"{self._path}/".startswith(f"{around.path}/".lstrip("/"))
         wanted = file if alone else (followed or around).id
         if self._is_whole or wanted in self._asked:

@@ -22,11 +22,11 @@ COMPARED_MAX = 2000
 _COMMIT = re.compile(r"[0-9a-f]{40}|[0-9a-f]{64}")
 
 Refs = Mapping[str, str]
-"""Holds object ids by full name. Each signed or annotated tag is there twice, see PEELED."""
+"""Holds object ids by full name. Each signed or annotated tag is there twice: see PEELED."""
 
 
 class ResolvedRef(msgspec.Struct, frozen=True):
-    """Holds what a ref was at one moment. Everything after goes by ``commit``, whatever becomes of the ref."""
+    """Holds what a ref was at one moment. All later steps use ``commit``, whatever becomes of the ref."""
 
     commit: str
     ref: str = ""
@@ -38,7 +38,7 @@ class ResolvedRef(msgspec.Struct, frozen=True):
 class Ref(msgspec.Struct, frozen=True, kw_only=True):
     """Names exactly one of a branch, a tag, a range of versions and a commit.
 
-    Raises InvalidInput for none, several, a range that is none and a shortened commit.
+    Raises InvalidInput for none, several, an invalid range and a shortened commit.
     """
 
     branch: str = ""
@@ -60,12 +60,12 @@ class Ref(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def prefix(self) -> str:
-        """Returns what the names of all refs begin with that can be meant."""
+        """Returns the prefix of all refs that can match."""
         return BRANCHES + self.branch if self.branch else TAGS + self.tag
 
     @property
     def near(self) -> tuple[str, ...]:
-        """Returns what the names of the refs begin with that :meth:`missing` looks at."""
+        """Returns the prefixes of the refs that :meth:`missing` looks at."""
         return (BRANCHES, TAGS + self.branch) if self.branch else (TAGS, *([BRANCHES + self.tag] if self.tag else []))
 
     def among(self, refs: Refs) -> ResolvedRef | None:
@@ -86,21 +86,21 @@ class Ref(msgspec.Struct, frozen=True, kw_only=True):
         return before is not None and now is not None and now < before and before in VersionRange(self.semver)
 
     def missing(self, refs: Refs) -> RefNotFound:
-        """Returns the error for a ref that is not there. ``refs``: those of :attr:`near`, and perhaps others."""
+        """Returns the error for a ref that is not there. ``refs`` has those of :attr:`near`, and perhaps others."""
         kind, other, own, others = ("branch", "tag", BRANCHES, TAGS) if self.branch else ("tag", "branch", TAGS, BRANCHES)
         names = [name.removeprefix(own) for name in refs if name.startswith(own) and not name.endswith(PEELED)]
         hint = "correct ref, or push what it names"
         if self.semver:
             versions = sorted(((version, name) for name in names if (version := version_of(name))), reverse=True)
-            wanted, found = f"no version in the range {self.semver}", [name for _, name in versions]
+            wanted, suggestions = f"no version in the range {self.semver}", [name for _, name in versions]
         else:
             name = self.branch or self.tag
-            wanted, found = f"no {self}", _nearest(name, names)
+            wanted, suggestions = f"no {self}", _nearest(name, names)
             if others + name in refs:
                 wanted += f", but a {other} of that name"
                 hint = f"set ref.{other} to {name}, or push the {kind}"
-        there = f"it has {_listed(found)}" if found else f"it has no {kind if not self.semver else 'version'} at all"
-        return RefNotFound(f"the repository has {wanted}; {there}", hint=hint)
+        detail = f"it has {_listed(suggestions)}" if suggestions else f"it has no {kind if not self.semver else 'version'} at all"
+        return RefNotFound(f"the repository has {wanted}; {detail}", hint=hint)
 
     def _newest(self, refs: Refs) -> str | None:
         wanted = VersionRange(self.semver)

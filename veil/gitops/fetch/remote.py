@@ -30,7 +30,7 @@ __all__ = ["Credentials", "Ref", "Remote", "ResolvedRef", "connections", "resolv
 DEADLINE_S = 20.0
 CONNECT_TIMEOUT_S = 30.0
 KEPT_S = 600.0
-"""A connection is kept for so long after a question, if its server keeps it too."""
+"""A connection is kept for so long after a request, if its server keeps it too."""
 
 REFS_MAX_BYTES = 64 << 20
 READ_AT_ONCE_BYTES = 64 << 10
@@ -46,12 +46,12 @@ T = TypeVar("T")
 
 
 def connections(hosts: Hosts = ANYWHERE) -> Requests:
-    """Keeps https connections from one question to the next. Close it in the end."""
+    """Returns a session that keeps https connections between requests. The caller closes it."""
     return Requests(hosts, connect_s=CONNECT_TIMEOUT_S, silence_s=None, kept_s=KEPT_S, packed=True)
 
 
 async def resolve(remote: Remote, ref: Ref, *, session: Requests | None = None, deadline_s: float = DEADLINE_S) -> ResolvedRef:
-    """Returns the commit that ``ref`` is now. ``session``: :func:`connections` for the remote's hosts.
+    """Returns the commit that ``ref`` is now. ``session`` comes from :func:`connections` for the remote's hosts.
 
     Raises Forbidden, RefNotFound, RepositoryNotFound, AuthenticationFailed, GitUnavailable, FetchTimeout, CertificateUntrusted,
     HostKeyUnknown, HostKeyChanged.
@@ -62,8 +62,8 @@ async def resolve(remote: Remote, ref: Ref, *, session: Requests | None = None, 
         if session is None and remote.parts.scheme == "https":
             session = await stack.enter_async_context(connections(remote.hosts))
         async with _answering(remote, str(ref), deadline_s):
-            if found := await _asked(remote, [ref.prefix], session, ref.among):
-                return found
+            if resolved := await _asked(remote, [ref.prefix], session, ref.among):
+                return resolved
             raise await _asked(remote, ref.near, session, ref.missing)
 
 
@@ -105,31 +105,31 @@ async def _asked(remote: Remote, prefixes: Sequence[str], session: Requests | No
             return await asyncio.to_thread(lambda: choose(_on_this_machine(remote)))
 
 
-async def _greeted(data: bytes, prefixes: Sequence[str], choose: Callable[[Refs], T]) -> tuple[bytes, T | None]:
-    """Returns the question for the wanted refs, or what ``choose`` makes of them where the server has listed them already."""
+async def _parse_greeting(data: bytes, prefixes: Sequence[str], choose: Callable[[Refs], T]) -> tuple[bytes, T | None]:
+    """Returns the request for the wanted refs, or what ``choose`` makes of them where the server has listed them already."""
 
     def read() -> tuple[bytes, T | None]:
         hello = advertisement.greeting(data, prefixes)
         return hello.ask, None if hello.ask else choose(hello.refs)
 
-    return await _worked_out(read, len(data))
+    return await _run_parser(read, len(data))
 
 
 async def _answered(data: bytes, choose: Callable[[Refs], T]) -> T:
-    return await _worked_out(lambda: choose(advertisement.answer(data)), len(data))
+    return await _run_parser(lambda: choose(advertisement.answer(data)), len(data))
 
 
-async def _worked_out(read: Callable[[], T], size: int) -> T:
-    """A long list takes seconds to read: that is done beside the event loop, for two servers at a time."""
+async def _run_parser(read: Callable[[], T], size: int) -> T:
+    """Calls ``read``. A long list takes seconds to parse, so that is done in a thread, for two servers at a time."""
     return read() if size <= READ_AT_ONCE_BYTES else await asyncio.get_running_loop().run_in_executor(_READERS, read)
 
 
 async def _over_https(remote: Remote, prefixes: Sequence[str], session: Requests, choose: Callable[[Refs], T]) -> T:
     url, data = await _exchange(remote, session, "GET", https.address(remote) + https.REFS)
-    ask, found = await _greeted(data, prefixes, choose)
-    if not ask:
-        return cast(T, found)
-    _, data = await _exchange(remote, session, "POST", url.removesuffix(https.REFS) + https.UPLOAD_PACK, ask)
+    request, choice = await _parse_greeting(data, prefixes, choose)
+    if not request:
+        return cast(T, choice)
+    _, data = await _exchange(remote, session, "POST", url.removesuffix(https.REFS) + https.UPLOAD_PACK, request)
     return await _answered(data, choose)
 
 
@@ -175,25 +175,25 @@ async def _over_ssh(remote: Remote, prefixes: Sequence[str], choose: Callable[[R
         assert process.stdin is not None
         assert process.stdout is not None
         assert process.stderr is not None
-        said = asyncio.create_task(_beginning(process.stderr), name="ssh-stderr")
+        stderr_reader = asyncio.create_task(_read_beginning(process.stderr), name="ssh-stderr")
         try:
-            ask, found = await _greeted(await _section(remote, process.stdout), prefixes, choose)
-            if not ask:
-                return cast(T, found)
-            process.stdin.write(ask)
+            request, choice = await _parse_greeting(await _section(remote, process.stdout), prefixes, choose)
+            if not request:
+                return cast(T, choice)
+            process.stdin.write(request)
             return await _answered(await _section(remote, process.stdout), choose)
         except (asyncio.IncompleteReadError, ConnectionError):
-            raise ssh.explained(remote, (await said).decode(errors="replace")) from None
+            raise ssh.explained(remote, (await stderr_reader).decode(errors="replace")) from None
         finally:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(process.pid, signal.SIGKILL)
             process.stdin.close()
             await process.wait()
-            await said
+            await stderr_reader
 
 
 async def _section(remote: Remote, stream: asyncio.StreamReader) -> bytes:
-    """Reads up to the next flush, and with it."""
+    """Reads up to and including the next flush packet."""
     pieces = [b""]
     size = 0
     while pieces[-1] != _FLUSH:
@@ -205,7 +205,7 @@ async def _section(remote: Remote, stream: asyncio.StreamReader) -> bytes:
     return b"".join(pieces)
 
 
-async def _beginning(stream: asyncio.StreamReader) -> bytes:
+async def _read_beginning(stream: asyncio.StreamReader) -> bytes:
     """Returns the first SAID_MAX_BYTES. The rest is read too, so that the writer does not block."""
     kept = b""
     while piece := await stream.read(SAID_MAX_BYTES):

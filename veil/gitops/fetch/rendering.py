@@ -1,6 +1,6 @@
 """Turns a folder of a commit into valid objects: decrypts, renders, follows Flux's files, and checks.
 
-Everything that is wrong is found in one go, and nothing of a commit with a problem is given out.
+Everything that is wrong is found in one go, and a commit with a problem gives no object at all.
 """
 
 from collections.abc import Sequence
@@ -34,7 +34,7 @@ from veil.manifest.values.located import Located
 from veil.types import Secret
 
 FRESH_MAX_S = 300.0
-"""How long a build counts that has used other servers or stored objects, unless Flux's files have a shorter interval."""
+"""How long a build stays valid if it has used other servers or stored objects, unless Flux's files have a shorter interval."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,7 +66,7 @@ class RenderedFolder(msgspec.Struct, kw_only=True):
     secrets: set[str] = set()
     """No message may show these: see :mod:`veil.gitops.render.secrecy`."""
     fresh_s: float | None = None
-    """How long this counts; None if the commit alone decides it."""
+    """How long this result stays valid; None if the commit alone decides it."""
 
     @property
     def left_out(self) -> list[str]:
@@ -82,8 +82,8 @@ def render(tree: Tree, scope: BuildScope, servers: OtherServers, programs: Rende
     problems, rendered, salt = renderer.problems, RenderedFolder(secrets=sops.secrets), f"{namespace}/{scope.name}/{key}"
     try:
         with problems.collected(Located(None, scope.path)):
-            folder, own = below("", scope.path.strip("/")), OwnBuild(files, problems, scope.ignore)
-            objects, root = _followed(folder, own, inputs, salt)
+            folder, own_build = below("", scope.path.strip("/")), OwnBuild(files, problems, scope.ignore)
+            objects, root = _followed(folder, own_build, inputs, salt)
             expansion = FluxExpansion(inputs, folder, root, salt)
             check = ObjectCheck(
                 problems=problems,
@@ -94,7 +94,7 @@ def render(tree: Tree, scope: BuildScope, servers: OtherServers, programs: Rende
                 warnings=inputs.warnings,
             )
             rendered.objects = check.checked(expansion.expanded(objects))
-            rendered.units, rendered.unread = tuple(expansion.units.values()), own.left_out
+            rendered.units, rendered.unread = tuple(expansion.units.values()), own_build.left_out
             rendered.needless = [remark_without(remark, sops.secrets) for remark in check.needless]
     except LimitExceeded as error:
         problems.add(FieldError("", error.message, scope.path))
@@ -110,12 +110,12 @@ def render(tree: Tree, scope: BuildScope, servers: OtherServers, programs: Rende
     return rendered
 
 
-def _followed(path: str, own: OwnBuild, inputs: FluxInputs, salt: str) -> tuple[list[BuiltObject], SyncUnit]:
+def _followed(path: str, own_build: OwnBuild, inputs: FluxInputs, salt: str) -> tuple[list[BuiltObject], SyncUnit]:
     files, renderer = inputs.files, inputs.renderer
     folder, kind = files.find(path)
     if kind is EntryKind.FILE or kustomization_in(files, folder):
         return renderer.resources(files, [folder]), SyncUnit()
-    if own.is_chart(folder):
+    if own_build.is_chart(folder):
         objects, root = [], SyncUnit()
         with renderer.problems.collected(Located(None, join(folder, CHART))):
             renderer.programs.located("helm")
@@ -124,9 +124,9 @@ def _followed(path: str, own: OwnBuild, inputs: FluxInputs, salt: str) -> tuple[
             root = SyncUnit(revision=release.revision(salt))
             inputs.warnings += release.warnings(join(folder, ""))
         return objects, root
-    paths = own.manifests_below(folder, as_flux=BOOTSTRAP in files.folder(folder))
+    paths = own_build.manifests_below(folder, as_flux=BOOTSTRAP in files.folder(folder))
     objects = renderer.resources(files, paths)
-    for file in own.jsonnet_in(folder):
+    for file in own_build.jsonnet_in(folder):
         if paths:  # they may be its output
             inputs.warnings.append(
                 FieldError("", "is not run, since its folder has manifests: move it to a folder of its own", file)

@@ -1,6 +1,6 @@
 """Reads the repositories of GitSources, through :mod:`veil.gitops.fetch.remote` and :mod:`veil.gitops.fetch.checkout`.
 
-Credentials are taken from the source for every question, so that a new token counts at once.
+Credentials are taken from the source for every request, so that a new token counts at once.
 """
 
 import asyncio
@@ -24,10 +24,13 @@ from veil.types import Obj, Secret
 TIMEOUT_DEFAULT = "1m"
 
 AT_ONCE = 8
-"""How many commits are read at a time, each in a process that may take much memory. A node that takes over begins with all."""
+"""How many commits are read at a time, each in a process that may take much memory.
+
+A node that takes over starts all sources at once.
+"""
 
 PATIENCE_S = 20.0
-"""After this wait a source reads all the same: the servers of the others may hang."""
+"""After this wait a source reads its commit anyway, because the servers of the others may hang."""
 
 
 async def _owns_all(_: str) -> bool:
@@ -62,7 +65,7 @@ class Repositories:
         spec = source["spec"]
         hosts = await self._hosts(source)
         remote = self._remote(spec, hosts)
-        if hosts not in self._sessions:  # a connection that is kept is for those who may have it
+        if hosts not in self._sessions:  # sources share kept connections only under the same address rules
             self._sessions[hosts] = connections(hosts)
         return await resolve(remote, Ref(**spec["ref"]), session=self._sessions[hosts], deadline_s=_timeout_s(spec))
 

@@ -15,7 +15,7 @@ PREFIX = "fetch-"
 def scratch(base: Path) -> Iterator[Path]:
     """Provides an empty folder in ``base``, which is made if it is missing.
 
-    A lock that ends with its process says that it is in use.
+    A lock marks the folder as in use, and ends with its process.
     """
     base.mkdir(mode=0o700, parents=True, exist_ok=True)
     for left in base.glob(f"{PREFIX}*"):
@@ -24,7 +24,7 @@ def scratch(base: Path) -> Iterator[Path]:
     with contextlib.ExitStack() as stack:
         while True:
             folder = Path(tempfile.mkdtemp(prefix=PREFIX, dir=base))
-            with contextlib.suppress(OSError):  # another process took it for a left one
+            with contextlib.suppress(OSError):  # another process took it for a leftover
                 stack.enter_context(_locked(folder))
                 break
         try:

@@ -1,4 +1,4 @@
-"""Checks that a commit or a tag is signed by a key of its source. Whatever is unclear is a refusal.
+"""Checks that a commit or a tag is signed by a key of its source. In any doubt it refuses.
 
 The bytes are Git's own objects; ``ssh-keygen`` and ``gpgv`` judge them. Both know only the keys that are given to them here, and
 use today's date, not the one that the signer wrote.
@@ -55,7 +55,7 @@ class Policy(msgspec.Struct, frozen=True, kw_only=True):
 def verify(policy: Policy, repository: Repo, resolved: ResolvedRef, folder: Path) -> list[str]:
     """Checks the signatures, and returns the signers.
 
-    Raises SignatureRefused. ``folder``: for public keys and signatures, while the programs read them.
+    Raises SignatureRefused. ``folder`` holds the public keys and signatures while the programs read them.
     """
     signers = []
     if policy.mode in ("Tag", "Both"):
@@ -68,7 +68,7 @@ def verify(policy: Policy, repository: Repo, resolved: ResolvedRef, folder: Path
 
 
 def _tag(repository: Repo, resolved: ResolvedRef) -> Tag:
-    """Returns the tag's object, if it says of itself what the ref says of it: a signed tag can be put under any name."""
+    """Returns the tag's object, if its own name and commit are those of the ref. A signed tag can be put under any name."""
     name = resolved.ref.removeprefix(TAGS)
     if not resolved.tag:
         what = f"{name} is a lightweight tag" if resolved.ref.startswith(TAGS) else "the source follows no tag"
@@ -91,42 +91,42 @@ def _signer(policy: Policy, signed: Commit | Tag, what: str, folder: Path) -> st
         raise SignatureRefused(f"{what} is not signed", hint="sign it with a key of the source: git commit -S, git tag -s")
     (folder / "signature").write_bytes(signature)
     try:
-        who = _by_ssh(policy.ssh, payload, folder) if kind == SIGNATURE_SSH else _by_gpg(policy.gpg, payload, folder)
+        signer = _by_ssh(policy.ssh, payload, folder) if kind == SIGNATURE_SSH else _by_gpg(policy.gpg, payload, folder)
     except FileNotFoundError as error:
         missing = f"{what} cannot be checked: {error.filename} is missing"
         raise SignatureRefused(missing, hint="install openssh-client and gpgv") from None
-    if who is None:
+    if signer is None:
         raise SignatureRefused(
             f"{what} is not signed by a key that the source names and that is valid today",
             hint="add the signer's public key, or have it signed again",
         )
-    return who
+    return signer
 
 
 def _by_ssh(keys: str, payload: bytes, folder: Path) -> str | None:
     """Returns the signer only if both commands end with status 0: "Good signature" is also said of unknown keys."""
     (folder / "signers").write_text("".join(f"{line}\n" for line in _signers(keys)))
-    about = ["-f", str(folder / "signers"), "-s", str(folder / "signature")]
-    found = _run(["ssh-keygen", "-Y", "find-principals", *about], b"", folder)
-    names = found.stdout.decode(errors="replace").splitlines()
-    if found.returncode != 0 or not names:
+    file_options = ["-f", str(folder / "signers"), "-s", str(folder / "signature")]
+    lookup = _run(["ssh-keygen", "-Y", "find-principals", *file_options], b"", folder)
+    names = lookup.stdout.decode(errors="replace").splitlines()
+    if lookup.returncode != 0 or not names:
         return None
-    proof = _run(["ssh-keygen", "-Y", "verify", "-I", names[0], "-n", "git", *about], payload, folder)
+    proof = _run(["ssh-keygen", "-Y", "verify", "-I", names[0], "-n", "git", *file_options], payload, folder)
     return names[0] if proof.returncode == 0 else None
 
 
 def _by_gpg(keys: str, payload: bytes, folder: Path) -> str | None:
     """Returns the whole fingerprint if there is one good signature and nothing against it.
 
-    An expired key alone still ends with status 0.
+    The exit status is not enough: gpgv also ends with 0 for an expired key.
     """
     (folder / "keyring").write_bytes(b"".join(base64.b64decode(block) for block in _ARMOR.findall(keys)))
     (folder / "payload").write_bytes(payload)
     names = [str(folder / name) for name in ("keyring", "signature", "payload")]
     proof = _run(["gpgv", "--homedir", str(folder), "--status-fd", "1", "--keyring", *names], b"", folder)
     lines = [line.split() for line in proof.stdout.decode(errors="replace").splitlines() if line.startswith("[GNUPG:] ")]
-    said = [words[1] for words in lines if len(words) > 1]
-    if proof.returncode != 0 or _GPG_BAD & set(said) or said.count("GOODSIG") != 1 or said.count("VALIDSIG") != 1:
+    statuses = [words[1] for words in lines if len(words) > 1]
+    if proof.returncode != 0 or _GPG_BAD & set(statuses) or statuses.count("GOODSIG") != 1 or statuses.count("VALIDSIG") != 1:
         return None
     return next(words[-1] for words in lines if words[1] == "VALIDSIG")
 

@@ -1,4 +1,4 @@
-"""Calls ssh as Git's carrier, and says what its messages mean.
+"""Calls ssh as Git's transport, and says what its messages mean.
 
 Its files are in memory only. ssh opens them by /proc, so that no private key reaches a disk; for that, the process that calls
 it must be one whose open files its own user may see (``PR_SET_DUMPABLE``).
@@ -36,7 +36,7 @@ class Ssh:
     """Builds a command line for one server, which is good inside ``with``."""
 
     def __init__(self, remote: Remote, address: str) -> None:
-        """``address``: see :func:`address`."""
+        """``address`` comes from :func:`address`."""
         self._remote = remote
         self._address = address
         self._files: list[int] = []
@@ -81,7 +81,10 @@ class Ssh:
 
 
 def address(remote: Remote) -> str:
-    """Returns where ssh connects to: resolved here, since it would take any address. Blocks. Raises Forbidden, GitUnavailable."""
+    """Returns the address for ssh to connect to. It is resolved here, because ssh would accept any address.
+
+    Blocks. Raises Forbidden, GitUnavailable.
+    """
     return addresses_of(remote.hosts, remote.host, remote.parts.port or PORT)[0]
 
 
@@ -120,10 +123,12 @@ def explained(remote: Remote, said: str) -> VeilError:
             f"{host} does not accept the ssh key" + (", and ssh cannot read it" if unreadable else ""),
             hint="give a private key without a passphrase" if unreadable else f"add its public key at {host}",
         )
-    own = [line.strip() for line in said.splitlines() if line.strip() and not _OWN_WORDS.match(line)]
-    telling = [line for line in own if line.lower().startswith(("error", "fatal"))] or own[-1:] or ["it says nothing"]
-    last = redacted(telling[0], remote.credentials)
-    if _NO_REPOSITORY.search(" ".join(own)):
+    other_lines = [line.strip() for line in said.splitlines() if line.strip() and not _OWN_WORDS.match(line)]
+    error_lines = (
+        [line for line in other_lines if line.lower().startswith(("error", "fatal"))] or other_lines[-1:] or ["it says nothing"]
+    )
+    last = redacted(error_lines[0], remote.credentials)
+    if _NO_REPOSITORY.search(" ".join(other_lines)):
         return RepositoryNotFound(
             f"{host} has no repository {remote.path}, or does not show it to this key: {last}",
             hint="check the URL and the key's rights",

@@ -1,6 +1,6 @@
 """Fetches objects with dulwich, over https or ssh, and only from the server that the source names.
 
-Blocks, and has no deadline over the whole: the parent process keeps that.
+Blocks, and has no overall deadline: the parent process enforces that.
 """
 
 import contextlib
@@ -42,7 +42,7 @@ _NO_REFS = b"refs/veil/none"
 
 _NOT_GIVEN = re.compile("not our ref|unadvertised object")
 _NOT_FILTERED = re.compile("filter '.*' not supported")
-_HEARD_BYTES = 256
+_TAIL_BYTES = 256
 
 logging.getLogger("dulwich.client").setLevel(logging.ERROR)  # it warns of servers without filters, which is no fault
 
@@ -61,9 +61,10 @@ def fetch(
     depth: int | None = None,
     at_most_bytes: int | None = None,
 ) -> None:
-    """Puts an object and what it needs into ``repository``. ``leave``: what the server leaves out if it can, as a Git filter.
+    """Puts an object and what it needs into ``repository``. ``leave`` is a Git filter for what the server may omit.
 
-    ``have``: a commit that need not be sent, though it is not here. So packs are never thin, with changes to what it holds.
+    ``have`` names a commit that the server need not send, although it is not here. So thin packs, which have deltas against its
+    objects, are switched off.
 
     Raises CommitGone, LimitExceeded past ``at_most_bytes``, and what :func:`veil.gitops.fetch.remote.resolve` raises.
     """
@@ -76,16 +77,16 @@ def fetch(
 def _fetch(
     remote: Remote, repository: Repo, want: str, leave: str, have: str, depth: int | None, at_most_bytes: int | None
 ) -> None:
-    over_ssh, heard = remote.parts.scheme == "ssh", _Heard()
+    over_ssh, heard = remote.parts.scheme == "ssh", _ResponseTail()
     address = ssh.address(remote) if over_ssh else ""
-    with tempfile.TemporaryFile() as said, tempfile.TemporaryFile() as pack, ssh.Ssh(remote, address) as files:
-        client = _over_ssh(files, said, heard) if over_ssh else _Https(remote, heard, is_filtered=bool(leave))
+    with tempfile.TemporaryFile() as stderr, tempfile.TemporaryFile() as pack, ssh.Ssh(remote, address) as files:
+        client = _over_ssh(files, stderr, heard) if over_ssh else _Https(remote, heard, is_filtered=bool(leave))
         try:
             client.fetch_pack(
                 remote.path if over_ssh else https.address(remote),
                 lambda _refs, depth=None: [ObjectID(want.encode())],
                 _Haves([ObjectID(have.encode())] if have else []),
-                _Limited(pack, at_most_bytes, _room_bytes(repository)).write,
+                _LimitedWriter(pack, at_most_bytes, _room_bytes(repository)).write,
                 depth=depth,
                 ref_prefix=[_NO_REFS],
                 filter_spec=leave.encode(),
@@ -98,13 +99,13 @@ def _fetch(
         except Exception as error:
             if isinstance(error, OSError) and not isinstance(error, ConnectionError):
                 raise  # this node's disk
-            said.seek(0)
-            raise _explained(remote, want, error, said.read().decode(errors="replace"), heard.last) from None
+            stderr.seek(0)
+            raise _explained(remote, want, error, stderr.read().decode(errors="replace"), heard.last) from None
 
 
-def _explained(remote: Remote, want: str, error: Exception, said: str, heard: bytes) -> VeilError:
-    words = redacted(f"{error}", remote.credentials)
-    everything = f"{words} {said} {heard.decode(errors='replace')}"
+def _explained(remote: Remote, want: str, error: Exception, ssh_errors: str, last_bytes: bytes) -> VeilError:
+    error_text = redacted(f"{error}", remote.credentials)
+    everything = f"{error_text} {ssh_errors} {last_bytes.decode(errors='replace')}"
     if _NOT_FILTERED.search(everything):
         return _FilterRefused(f"{remote.host} does not accept a filter that it offers", hint="ask its operator to allow filters")
     if _NOT_GIVEN.search(everything):
@@ -113,8 +114,8 @@ def _explained(remote: Remote, want: str, error: Exception, said: str, heard: by
             hint="a moved ref is resolved again; an old commit needs uploadpack.allowReachableSHA1InWant at the server",
         )
     if remote.parts.scheme == "ssh":
-        return ssh.explained(remote, said)
-    return GitUnavailable(f"{remote.host} broke off: {words or type(error).__name__}", hint="Veil tries again")
+        return ssh.explained(remote, ssh_errors)
+    return GitUnavailable(f"{remote.host} broke off: {error_text or type(error).__name__}", hint="Veil tries again")
 
 
 def _room_bytes(repository: Repo) -> int:
@@ -125,7 +126,7 @@ def _room_bytes(repository: Repo) -> int:
     return max(0, limit - sum(path.stat().st_size for path in Path(repository.path).rglob("*.pack")))
 
 
-class _Limited:
+class _LimitedWriter:
     """Writes to a file only so much: ``at_most_bytes`` of what the server sends, and ``room_bytes`` of the disk."""
 
     def __init__(self, file: IO[bytes], at_most_bytes: int | None, room_bytes: int) -> None:
@@ -143,7 +144,7 @@ class _Limited:
         return self._file.write(data)
 
 
-class _Heard:
+class _ResponseTail:
     """Keeps the last bytes from the server. dulwich drops the reason that protocol 2 gives for refusing a commit."""
 
     def __init__(self) -> None:
@@ -152,7 +153,7 @@ class _Heard:
     def while_reading(self, read: Callable[..., bytes]) -> Callable[..., bytes]:
         def reading(*count: int) -> bytes:
             data = read(*count)
-            self.last = (self.last + data[-_HEARD_BYTES:])[-_HEARD_BYTES:]
+            self.last = (self.last + data[-_TAIL_BYTES:])[-_TAIL_BYTES:]
             return data
 
         return reading
@@ -174,12 +175,12 @@ class _Haves:
         pass
 
 
-def _over_ssh(files: ssh.Ssh, said: IO[bytes], heard: _Heard) -> GitClient:
+def _over_ssh(files: ssh.Ssh, stderr: IO[bytes], heard: _ResponseTail) -> GitClient:
     class Vendor(SSHVendor):
         def run_command(self, host: str, command: bytes, *_: object, **__: object) -> SubprocessWrapper:
             arguments, pipe = files.command(command.decode(), version=2), subprocess.PIPE
             try:
-                process = subprocesses.start_blocking(arguments, bufsize=0, stdin=pipe, stdout=pipe, stderr=said)
+                process = subprocesses.start_blocking(arguments, bufsize=0, stdin=pipe, stdout=pipe, stderr=stderr)
             except FileNotFoundError:
                 raise ssh.missing() from None
             carrier = SubprocessWrapper(process)
@@ -230,8 +231,8 @@ def _pool(remote: Remote) -> urllib3.PoolManager:  # noqa: TID251 - veil.outboun
 class _Https(HttpGitClient):
     """Sends credentials to the source's own server only, and gives Veil's reasons."""
 
-    def __init__(self, remote: Remote, heard: _Heard, *, is_filtered: bool) -> None:
-        """``is_filtered``: whether objects are asked for with a filter, which the server may take for a bad request."""
+    def __init__(self, remote: Remote, heard: _ResponseTail, *, is_filtered: bool) -> None:
+        """``is_filtered`` says whether objects are asked for with a filter, which the server may take for a bad request."""
         self._remote = remote
         self._heard = heard
         self._is_filtered = is_filtered
@@ -244,18 +245,18 @@ class _Https(HttpGitClient):
         data: bytes | Iterator[bytes] | None = None,
         raise_for_status: bool = True,
     ) -> tuple[Any, Callable[[int], bytes]]:
-        remote, asked = self._remote, url
+        remote, first_url = self._remote, url
         if urlsplit(url)[:2] != urlsplit(https.address(remote))[:2]:
             raise GitUnavailable(
                 f"{remote.host} sends its objects from another server", hint="use the address of the other server"
             )
-        sent = {"User-Agent": https.USER_AGENT, **(headers or {})}
+        all_headers = {"User-Agent": https.USER_AGENT, **(headers or {})}
         if login := remote.credentials.login():
-            sent["Authorization"] = https.authorization(*login)
+            all_headers["Authorization"] = https.authorization(*login)
         try:
             for _ in range(https.REDIRECTS_MAX):
                 response: Any = self.pool_manager.request(
-                    "GET" if data is None else "POST", url, headers=sent, body=data, preload_content=False, redirect=False
+                    "GET" if data is None else "POST", url, headers=all_headers, body=data, preload_content=False, redirect=False
                 )
                 location = response.headers.get("Location")
                 if (target := https.followed(remote, url, response.status, location)) is None:
@@ -269,7 +270,7 @@ class _Https(HttpGitClient):
         if refusal := https.refusal(remote, response.status, location, response.content_type):
             is_filter = self._is_filtered and data is not None and response.status == HTTPStatus.BAD_REQUEST
             raise _FilterRefused(refusal.message, hint=refusal.hint) if is_filter else refusal
-        response.redirect_location = url if url != asked else ""
+        response.redirect_location = url if url != first_url else ""
         return response, self._heard.while_reading(lambda count: _read(response, count))
 
 

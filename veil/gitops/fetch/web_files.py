@@ -42,7 +42,7 @@ def _same_server(url: str, other: str) -> bool:
 
 
 def _trust(ca: str, *, is_own: bool) -> ssl.SSLContext:
-    """A repository may keep its archives on another server, which has the same authority or a public one."""
+    """Returns the TLS context for a server. Another server with a repository's archives may also have a public authority."""
     if is_own or not ca:
         return https.trust(ca)
     context = ssl.create_default_context()

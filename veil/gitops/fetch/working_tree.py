@@ -23,10 +23,10 @@ def build_folder(
 ) -> list[GivenObject]:
     """Returns the objects that ``folder`` describes, as a GitSource that follows it would find them, and its roles.
 
-    ``left_out`` hears of each object of a kind that is not needed here, and of warnings. Charts see ``namespace``.
+    ``left_out`` is called for each object of a kind that is not needed here, and for each warning. Charts see ``namespace``.
     ``stored`` is asked only if a file of Flux needs it.
 
-    Raises ManifestInvalid, with files named from the current folder on.
+    Raises ManifestInvalid, with paths relative to the current folder.
     """
     tree = WorkingTree(_repository_of(folder))
 
@@ -59,9 +59,11 @@ def build_folder(
 
 
 def _repository_of(folder: Path) -> Path:
-    """Returns where its commits begin. A folder that is in no repository may name any other."""
-    whole = folder.resolve()
-    return next((one for one in (whole, *whole.parents) if (one / ".git").exists()), Path(whole.anchor))
+    """Returns the root of the folder's repository. Outside a repository that is ``/``, so any other folder can be named."""
+    absolute = folder.resolve()
+    return next(
+        (candidate for candidate in (absolute, *absolute.parents) if (candidate / ".git").exists()), Path(absolute.anchor)
+    )
 
 
 class WorkingTree:
@@ -72,8 +74,8 @@ class WorkingTree:
 
     def path_of(self, path: Path) -> str:
         """Returns ``path`` in the form that the other methods take."""
-        found = path.resolve().relative_to(self.root).as_posix()
-        return "" if found == "." else found
+        relative = path.resolve().relative_to(self.root).as_posix()
+        return "" if relative == "." else relative
 
     def folder(self, path: str) -> list[TreeEntry]:
         try:
@@ -100,7 +102,7 @@ class WorkingTree:
         if not real.is_relative_to(self.root):
             raise _invalid(path, "is a link out of the repository")
         inside = [real, *real.parents]
-        if any((one / ".git").exists() for one in inside[: inside.index(self.root)]):
+        if any((folder / ".git").exists() for folder in inside[: inside.index(self.root)]):
             raise _invalid(path, "is in a submodule, which is not fetched", hint="follow its repository with another GitSource")
         return self.path_of(real)
 

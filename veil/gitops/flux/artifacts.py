@@ -49,7 +49,7 @@ def copy_into(artifact: dict[str, bytes], copy: ArtifactCopy, files: CommitFiles
 
 
 def _anywhere(pattern: str) -> list[str]:
-    """A plain name also excludes the folders of that name, at any depth."""
+    """Returns a further pattern for a plain name, which also excludes the folders of that name, at any depth."""
     return [] if "/" in pattern else [f"**/{pattern}/**"]
 
 

@@ -116,7 +116,7 @@ class FluxExpansion:
         return missing
 
     def _urgency(self, name: str) -> tuple[int, bool, bool]:
-        """Those go first that are likely to bring the inputs of others."""
+        """Returns a sort key that puts first the instructions that are likely to produce the inputs of others."""
         obj = self._instructions[name]
         needs = dig(obj.value, ["spec", "dependsOn"]), dig(obj.value, ["spec", "postBuild", "substituteFrom"])
         return _INSTRUCTIONS.index(obj.kind), bool(needs[0]), bool(needs[1])

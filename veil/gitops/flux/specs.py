@@ -1,4 +1,4 @@
-"""Defines the fields of Flux's kinds that Veil honours, and the fates of the others. An unknown field is refused. Pure.
+"""Defines the fields of Flux's kinds that Veil honours, and what becomes of the others. An unknown field is refused. Pure.
 
 Source: the API references of Flux's source, kustomize and helm controllers.
 """

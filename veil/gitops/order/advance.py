@@ -1,7 +1,7 @@
 """Takes a sync as far through its steps as it can go now. It never sleeps: the next sync finds what is left.
 
-Health counts only where something waits for it. So a sick workload holds back neither its own correction, nor units that do not
-depend on it.
+Health counts only where something waits for it. So an unhealthy workload holds back neither its own correction, nor units that do
+not depend on it.
 """
 
 import math
@@ -75,7 +75,7 @@ class SyncPass:
         is_same = bool(own) and all(wanted.digest == self._facts.digests.get(identity) for identity, wanted in own.items())
         if is_first and (is_same or not self._facts.is_new):  # a node of 0.8.0 has applied it, or has dropped the record
             before = UnitProgress(name=name, revision=revision, installed=True, done=True)
-        if self._units[name].is_suspended:  # its event waits
+        if self._units[name].is_suspended:  # its change is applied once it is resumed
             return before or UnitProgress(name=name)
         runs = any(identity[0] == "Workload" and identity in self._live for identity in own.keys() - self._plan.hooks)
         progress = continued(before or UnitProgress(name=name, installed=runs), revision, self._commit)

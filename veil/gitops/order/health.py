@@ -1,6 +1,6 @@
 """Says whether a stored object is healthy: a workload once it is rolled out, a Job once it has succeeded. Pure.
 
-Other kinds are healthy at once. A claim gets its node only with its first pod, so to wait for it would never end.
+Other kinds are healthy at once. A claim gets its node only with its first pod, so waiting for it would never end.
 """
 
 from typing import NamedTuple

@@ -46,7 +46,7 @@ def suspended_objects(source: Obj, units: Sequence[SyncUnit]) -> set[Identity]:
 
 
 def continued(before: UnitProgress, revision: str, commit: str) -> UnitProgress:
-    """Returns where a unit stands whose ``commit`` has this ``revision``."""
+    """Returns a unit's progress for ``commit``. A new ``revision`` starts an event, and a new commit retries failed hooks."""
     if revision != before.revision:
         return UnitProgress(name=before.name, revision=revision, attempt=before.attempt + 1, installed=before.installed)
     if before.failed_commit in ("", commit):

@@ -65,7 +65,7 @@ class HookedRemoval:
         return due
 
     def _stays_in_use(self, identity: Identity) -> bool:
-        """A release that was only renamed or moved must not lose its data to its hooks."""
+        """True if an object of the unit stays. A release that was only renamed or moved must not lose data to its hooks."""
         if identity in self._plan.kept:
             return identity[0] == "Workload"
         return identity in self._facts.wanted or (identity in self._facts.live and identity not in self._plan.remove)

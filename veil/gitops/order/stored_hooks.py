@@ -78,7 +78,7 @@ def _encoded(value: object) -> str:
 
 
 def stored_in(secret: Obj) -> StoredHooks:
-    """Returns what a stored Secret says. Raises InvalidInput if this node cannot read it, or if it was spoiled."""
+    """Returns what a stored Secret says. Raises InvalidInput if this node cannot read it, or if it is damaged."""
     by_event: dict[str, list[DescribedObject]] = {hooks.PRE_DELETE: [], hooks.POST_DELETE: []}
     try:
         data = {key: base64.b64decode(text) for key, text in secret["spec"]["data"].items()}
@@ -97,7 +97,7 @@ def stored_in(secret: Obj) -> StoredHooks:
 
 
 def _name_for(obj: Obj, event: str) -> str:
-    """A finished Job is the record of its run, so a Job with several events gets a name for each."""
+    """Returns a hook's name for ``event``. A finished Job records one run, so a Job with several events gets a name for each."""
     name = str(obj["metadata"]["name"])
     if obj["kind"] != "Workload" or (hooks.delete_events_of(obj) == [event] and not hooks.phases_of(obj)):
         return name

@@ -68,7 +68,7 @@ def chart_in(files: CommitFiles, path: str, servers: OtherServers, above: tuple[
 
 
 def _version(wanted: str, locked: str) -> str:
-    """A lock that is out of date does not count."""
+    """Returns the locked version, or ``wanted`` if the lock is missing or outside that range."""
     version = version_of(locked)
     return locked if version and version in VersionRange(wanted or "*") else wanted
 

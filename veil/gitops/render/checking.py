@@ -41,7 +41,7 @@ class ObjectCheck:
     in_sync: bool
     warnings: list[FieldError]
     needless: list[FieldError] = field(default_factory=list)
-    """Hears of each object that is left out because it is not needed here."""
+    """Collects a remark for each object that is left out because it is not needed here."""
 
     def checked(self, objects: list[BuiltObject]) -> list[GivenObject]:
         """Returns the valid objects, namespaces first. No two may be the same."""
@@ -157,8 +157,15 @@ def _in_namespace(obj: Obj, namespace: str) -> Obj:
 
 
 def _where(other: BuiltObject, obj: BuiltObject) -> str:
-    """Returns where the same object is besides: in another place, or in the same one that two entries name."""
+    """Returns where the duplicate of an object is: in another place, or in the same file, which two entries name."""
     if other.begins != obj.begins:
         return f"in {other.begins}"
-    ways = next(((one, two) for one, two in zip(other.via, obj.via, strict=False) if one != two), (*obj.via[:1], *obj.via[:1]))
+    ways = next(
+        (
+            (others_entry, own_entry)
+            for others_entry, own_entry in zip(other.via, obj.via, strict=False)
+            if others_entry != own_entry
+        ),
+        (*obj.via[:1], *obj.via[:1]),
+    )
     return f"for {' and '.join(map(str, dict.fromkeys(ways)))} both name {obj.file}"

@@ -32,10 +32,10 @@ class FolderRenderer:
 
     def resources(self, files: CommitFiles, paths: Sequence[str]) -> list[BuiltObject]:
         """Returns the objects of manifests, and of folders with a kustomization."""
-        objects, own = [], OwnBuild(files, self.problems)
+        objects, own_build = [], OwnBuild(files, self.problems)
         for path in paths:
             if files.find(path)[1] is EntryKind.FILE:
-                objects += own.manifest(path, "name it under `ignore` in the GitSource if it is something else")
+                objects += own_build.manifest(path, "name it under `ignore` in the GitSource if it is something else")
             else:
                 objects += self._kustomized(files, path)
         return objects
@@ -49,7 +49,10 @@ class FolderRenderer:
         return gathered.rendered(self.programs, kustomization.file)
 
     def _kustomized(self, files: CommitFiles, folder: str) -> list[BuiltObject]:
-        """Veil's own build serves machines without the program, Veil's own kinds, and folders that only it accepts."""
+        """Builds a kustomization with kustomize, or else with Veil's own build.
+
+        That serves machines without the program, Veil's own kinds, and folders that only it accepts.
+        """
         where, gathered, refusal = Located(None, kustomization_in(files, folder)), KustomizeInput(self.servers), Problems()
         if self.programs.has("kustomize"):
             try:
@@ -59,13 +62,13 @@ class FolderRenderer:
                         return gathered.rendered(self.programs, where.file)
             except LimitExceeded as error:
                 refusal.add(where.error((), error.message))
-        objects, own = [], OwnBuild(files, Problems(), self.ignore)
-        with own.problems.collected(where):
-            objects = followed(own.resource(folder, EntryKind.FOLDER, ()), own.problems)
-        if own.problems and refusal and not gathered.has_own_kinds:
+        objects, own_build = [], OwnBuild(files, Problems(), self.ignore)
+        with own_build.problems.collected(where):
+            objects = followed(own_build.resource(folder, EntryKind.FOLDER, ()), own_build.problems)
+        if own_build.problems and refusal and not gathered.has_own_kinds:
             self.problems.extend(refusal)
             return []
-        if own.problems:
+        if own_build.problems:
             lacks = f"Veil builds only a part of what kustomize does: {how_to_install('kustomize')}"
-            self.problems.extend(own.problems, OWN_KINDS if gathered.has_own_kinds else lacks)
+            self.problems.extend(own_build.problems, OWN_KINDS if gathered.has_own_kinds else lacks)
         return objects

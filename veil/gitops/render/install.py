@@ -50,10 +50,10 @@ def install_pinned(name: str) -> None:
         with tempfile.TemporaryDirectory(dir=target.parent) as scratch:
             command = ["micromamba", "create", "--quiet", "--yes", "--prefix", f"{scratch}/new", "--override-channels"]
             command += ["--channel", "conda-forge", f"{pinned.package}=={pinned.version}"]
-            done = subprocesses.run(command, env=variables, capture_output=True, text=True)
-            if done.returncode:
+            result = subprocesses.run(command, env=variables, capture_output=True, text=True)
+            if result.returncode:
                 raise Unavailable(
-                    f"micromamba cannot fetch {name}: {(done.stderr or done.stdout).strip()[-1000:]}",
+                    f"micromamba cannot fetch {name}: {(result.stderr or result.stdout).strip()[-1000:]}",
                     hint="check that this machine reaches conda-forge, and run the command again",
                 )
             with replacing(target, mode=0o755) as file:

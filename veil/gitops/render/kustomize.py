@@ -94,7 +94,7 @@ class KustomizeInput:
         return rendered_twice(render, self._files.values()) if options else render()
 
     def _at_origin(self, obj: BuiltObject) -> BuiltObject:
-        note = dig(obj.value, ["metadata", "annotations", _ORIGIN]) if self._keeps_origins else _taken_note(obj, _ORIGIN)
+        note = dig(obj.value, ["metadata", "annotations", _ORIGIN]) if self._keeps_origins else _pop_annotation(obj, _ORIGIN)
         origin = re.search(r"^(?:path|configuredIn): \.\./([^/]+)/(.*)", note or "", re.MULTILINE)
         return replace(obj, file=self._mounts.get(origin[1], "") + origin[2]) if origin else obj
 
@@ -190,12 +190,12 @@ def post_rendered(objects: Sequence[BuiltObject], changes: Obj, programs: Render
     fields = {**changes, "resources": names, "buildMetadata": ["originAnnotations"], "sortOptions": {"order": "fifo"}}
     changed = []
     for obj in objects_in(programs.run(_BUILD, files | {f"top/{NAMES[0]}": _as_file(fields)}), ""):
-        name = _taken_note(obj, _ORIGIN).removeprefix("path:").strip()
+        name = _pop_annotation(obj, _ORIGIN).removeprefix("path:").strip()
         changed.append(replace(obj, file=objects[names.index(name) if name in names else 0].file))
     return changed
 
 
-def _taken_note(obj: BuiltObject, name: str) -> str:
+def _pop_annotation(obj: BuiltObject, name: str) -> str:
     metadata = obj.value.get("metadata") or {}
     note = str((metadata.get("annotations") or {}).pop(name, ""))
     if metadata.get("annotations") == {}:

@@ -40,14 +40,17 @@ def rendered_twice(render: Callable[[], list[BuiltObject]], templates: Iterable[
     second = render()
     if len(first) != len(second):
         raise InvalidInput("the chart gives other objects each time: set the values that it leaves to chance")
-    lasting = set(map(_name_of, first)) & set(map(_name_of, second))
+    stable_names = set(map(_name_of, first)) & set(map(_name_of, second))
 
-    def place(obj: BuiltObject) -> str:
-        """A template that goes through a map's `keys` has another order each time. Random names are paired in their order."""
-        return _name_of(obj) if _name_of(obj) in lasting else ""
+    def pairing_key(obj: BuiltObject) -> str:
+        """Returns the key that pairs the objects of both draws.
+
+        A template that loops over a map's `keys` has another order each time. Random names are paired in their order.
+        """
+        return _name_of(obj) if _name_of(obj) in stable_names else ""
 
     objects = []
-    for obj, twin in zip(sorted(first, key=place), sorted(second, key=place), strict=True):
+    for obj, twin in zip(sorted(first, key=pairing_key), sorted(second, key=pairing_key), strict=True):
         objects.append(obj if obj.value == twin.value else replace(obj, twin=twin.value))
     return objects
 

@@ -88,7 +88,7 @@ class RenderPrograms:
     def run(self, command: Sequence[str], files: Mapping[str, bytes], *, calls: Sequence[str] = ()) -> bytes:
         """Returns what a program prints. It sees ``files`` below WORK, and can start the programs that it ``calls``.
 
-        Raises InvalidInput with its words, which may quote its input, and LimitExceeded.
+        Raises InvalidInput with its error message, which may quote its input, and LimitExceeded.
         """
         for path in files:  # the jail writes them before it changes its root
             if "\0" in path or {"", ".", ".."} & set(path.split("/")):
@@ -104,21 +104,24 @@ class RenderPrograms:
             top = "" if self.has_namespaces else root
             plan = self._plan(command, files, calls, top) | {"root": root}
             with os.fdopen(libc.memfd_create("output"), "r+b") as output, os.fdopen(libc.memfd_create("errors"), "r+b") as errors:
-                code = self._finished(name, plan, output, errors)
+                code = self._run_confined(name, plan, output, errors)
                 output.seek(0)
                 errors.seek(0)
-                printed, words = output.read(), errors.read().decode(errors="replace").replace(top, "")
+                printed, error_text = output.read(), errors.read().decode(errors="replace").replace(top, "")
         if code == jail.EXIT_UNCONFINED and self.has_namespaces:
             self.has_namespaces = False
             return self._run(command, files, calls)
         if len(printed) >= OUTPUT_MAX_BYTES:
             raise LimitExceeded(f"{name} prints more than OUTPUT_MAX_BYTES={OUTPUT_MAX_BYTES} bytes: split the source")
         if code:
-            raise self._failure(name, code, words)
+            raise self._failure(name, code, error_text)
         return printed
 
     def _root(self) -> tempfile.TemporaryDirectory[str]:
-        """The jail mounts memory over its directory. Landlock's is in memory, where a killed build may have left another."""
+        """Returns the directory for one run, and removes those that killed builds have left in memory.
+
+        The jail mounts memory over its directory. With Landlock the directory itself has to be in memory.
+        """
         if self.has_namespaces:
             return tempfile.TemporaryDirectory()
         for other in _MEMORY.glob(f"{_PREFIX}*"):
@@ -149,7 +152,7 @@ class RenderPrograms:
             "file_bytes": OUTPUT_MAX_BYTES,
         }
 
-    def _finished(self, name: str, plan: dict[str, Any], output: IO[bytes], errors: IO[bytes]) -> int:
+    def _run_confined(self, name: str, plan: dict[str, Any], output: IO[bytes], errors: IO[bytes]) -> int:
         ours, theirs = socket.socketpair()
         with ours, theirs:
             process = subprocesses.start_blocking(
@@ -174,16 +177,16 @@ class RenderPrograms:
                 process.kill()
                 process.wait()
 
-    def _failure(self, name: str, code: int, words: str) -> InvalidInput:
+    def _failure(self, name: str, code: int, error_text: str) -> InvalidInput:
         if code == jail.EXIT_UNCONFINED:
             self.may_do_better = True
             hint = (
                 f"Veil needs root, user namespaces or Landlock, and {name} itself in the PATH, no script or snap that starts it"
             )
-            return InvalidInput(f"{name} cannot be confined here: {words.strip()}", hint=hint)
-        if "out of memory" in words or "cannot allocate memory" in words:
+            return InvalidInput(f"{name} cannot be confined here: {error_text.strip()}", hint=hint)
+        if "out of memory" in error_text or "cannot allocate memory" in error_text:
             return LimitExceeded(f"{name} needs more than {self.memory_bytes >> 20} MB of memory: give it less to do")
-        text = " ".join((words.partition("Error: ")[2] or words).partition("Use --debug")[0].split())
+        text = " ".join((error_text.partition("Error: ")[2] or error_text).partition("Use --debug")[0].split())
         text = text.rpartition("recursed accumulation of ")[2]  # kustomize first tries each folder as a file
         if len(text) > WORDS_MAX_CHARS:  # the cause comes last, and the cut keeps words whole for the mask
             text = "… " + text[-WORDS_MAX_CHARS:].partition(" ")[2]

@@ -23,7 +23,7 @@ RUN_CHARS = 6
 """Go's YAML parser quotes the first seven characters of a value."""
 
 SECRET_MIN_CHARS = 3
-"""A shorter value is in every message."""
+"""A shorter value is not masked, because it would match in every message."""
 
 _TEXT_LOADER = getattr(yaml, "CBaseLoader", yaml.BaseLoader)
 
@@ -46,7 +46,7 @@ def scalars_of(text: str) -> set[str]:
 
 
 def forms_of(secret: str) -> set[str]:
-    """Returns the forms in which a value may show up. Of a file of values, the keys are no secret."""
+    """Returns the forms in which a value may show up. In a file of values, the keys are not secret."""
     texts = {secret}
     with suppress(ValueError):
         texts.add(base64.b64decode("".join(secret.split()), validate=True).decode())
@@ -74,7 +74,7 @@ def without_secrets(message: str, secrets: Collection[str]) -> str:
 
 
 def remark_without(remark: FieldError, secrets: Collection[str]) -> FieldError:
-    """Returns an error or warning without secrets. The name of its file is none."""
+    """Returns an error or warning without secrets. The name of its file is not masked."""
     return remark._replace(path=without_secrets(remark.path, secrets), message=without_secrets(remark.message, secrets))
 
 

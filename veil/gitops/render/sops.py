@@ -40,7 +40,7 @@ class SopsFiles:
         return self._opened[content]
 
     def _decrypted(self, path: str, content: bytes, form: str) -> bytes:
-        """The program's words are left out: they may quote the key or the plaintext."""
+        """Decrypts a file with sops. Its error message is left out, because it may quote the key or the plaintext."""
         command = ["sops", "--decrypt", f"--input-type={form}", f"--output-type={form}", f"{WORK}/file"]
         try:
             return self._programs.run(command, {"file": content, _KEYS: "\n".join(sorted(self.keys)).encode()})
