@@ -1,6 +1,7 @@
 """Ends a joint ceremony: each dealer makes the same draft of the epoch, and signs it.
 
-The epoch names every blob by its digest, so one signature covers the keys, the circuits and each member's boxes.
+The epoch names every blob by its digest, so one signature covers the keys, the circuits and each member's *boxes*: the parts of
+its key share, sealed to it.
 """
 
 from collections.abc import Mapping, Sequence
@@ -49,8 +50,10 @@ def joint_draft(
     block: int,
     block_hash: bytes,
 ) -> Draft:
-    """Returns the draft. ``material`` has its classes; ``boxes[member][dealer]`` are in the order of ``committee`` and
-    ``dealers``, which ascend."""
+    """Returns the draft of a joint epoch. ``material`` must have its ``classes``.
+
+    ``boxes[member][dealer]`` are in the order of ``committee`` and of ``dealers``, which ascend.
+    """
     common, blobs = _published(material, committee, boxes, mode, dealers)
     epoch = JointKeyEpoch(
         **asdict(common), dealers=tuple(dealers), runs=runs, kept=kept, block=block, block_hash=block_hash, signatures=()

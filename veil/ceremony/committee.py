@@ -31,13 +31,16 @@ PROBE_RESULTS: dict[Parameters, bytes] = {
     "plain": bytes.fromhex("538a8c3f3a875df24ba74126a50efac334e883f248cfd2f752f0753a99982d29"),
     "flooded": bytes.fromhex("f9536e7466d0d51f765ca6fc0d00913c3ffe50f974832ca7b9c6e7c893b1b41f"),
 }
-"""A report names a few fixed look-ups, and their result, by these digests. Releases before 0.9.0 compute and compare them. This
-one has the same result on every machine (tests/integration/fhe/kernel/probe.py)."""
+"""A report names a few fixed look-ups, and their result, by these digests.
+
+Releases before 0.9.0 compute and compare them. This release has the same result on every machine
+(tests/integration/fhe/kernel/probe.py).
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Committee:
-    """``reports[i]`` is of the member with Shamir index i+1."""
+    """Holds the members' reports. ``reports[i]`` belongs to the member with Shamir index i+1."""
 
     reports: tuple[ClassReport, ...]
 
@@ -46,7 +49,7 @@ class Committee:
         return tuple(PeerId(report.peer) for report in self.reports)
 
     def one_time_keys(self, epoch: Epoch) -> dict[PeerId, bytes]:
-        """The sealing keys of those members whose entry has one for ``epoch``."""
+        """Returns the sealing keys of those members whose entry has one for ``epoch``."""
         sealing = (report for report in self.reports if isinstance(report, SealingReport))
         return {PeerId(report.peer): report.sealing_key for report in sealing if report.epoch == epoch}
 
@@ -56,31 +59,31 @@ class Committee:
         return tuple(PeerId(report.peer) for report in self.reports if PROBE_RESULTS[report.parameters] not in report.classes)
 
     def without_key(self, epoch: Epoch) -> tuple[PeerId, ...]:
-        """The members whose entry is from a release before 0.7.0, or was made for another epoch."""
+        """Returns the members whose entry is from a release before 0.7.0, or was made for another epoch."""
         keys = self.one_time_keys(epoch)
         return tuple(peer for peer in self.peers if peer not in keys)
 
     def sealing_keys(self, epoch: Epoch) -> tuple[bytes, ...]:
-        """Each member's one-time key for ``epoch``, in committee order. Raises ConfigInvalid while a member has none."""
+        """Returns each member's one-time key for ``epoch``, in committee order. Raises ConfigInvalid while a member has none."""
         if lacking := self.without_key(epoch):
             raise ConfigInvalid(lacking_keys(lacking, epoch), hint=how_to_get_keys(epoch))
         return tuple(self.one_time_keys(epoch).values())
 
 
 def lacking_keys(members: Collection[PeerId], epoch: Epoch) -> str:
-    """Says that the entries of ``members`` are not for ``epoch``."""
+    """Returns the message that the entries of ``members`` are not for ``epoch``."""
     return f"the committee file has no one-time key for epoch {epoch} of {', '.join(map(peer_id_text, members))}"
 
 
 def how_to_get_keys(epoch: Epoch) -> str:
-    """Says what members without a one-time key do."""
+    """Returns the hint for members without a one-time key."""
     return f"have these members run `veil key classes --epoch {epoch}` with Veil 0.7.0 or later, and replace their entries"
 
 
 def sign_report(
     identity: Identity, cluster: ClusterId, parameters: Parameters, sealing: tuple[Epoch, bytes] | None = None
 ) -> str:
-    """This node's own report, as it stands in a committee file.
+    """Returns this node's signed report, as a committee file has it.
 
     ``sealing`` is an epoch and the one-time key for it. Without it the report has the form that releases before 0.7.0 read.
     """
@@ -93,12 +96,12 @@ def sign_report(
 
 
 def entry(peer: PeerId, report: str) -> str:
-    """The member's lines below ``spec.members``."""
+    """Returns the member's lines below ``spec.members``."""
     return f"  - peer: {peer_id_text(peer)}\n    report: {report}\n"
 
 
 def read_committee(path: Path, cluster: ClusterId, known: Collection[PeerId]) -> Committee:
-    """The members in a file, each with its verified report; ``known`` are the registry's members.
+    """Returns the members in a file, each with its verified report; ``known`` are the registry's members.
 
     Raises ManifestInvalid with every error and its line, ConfigInvalid for a file that cannot be read.
     """
@@ -112,7 +115,7 @@ def read_committee(path: Path, cluster: ClusterId, known: Collection[PeerId]) ->
 
 
 def committee_of(located: Located, cluster: ClusterId, known: Collection[PeerId]) -> Committee:
-    """See :func:`read_committee`."""
+    """Does what :func:`read_committee` does, for a document that is parsed already."""
     obj = validate(located, kinds=("Committee",))
     errors, reports, seen = [], [], dict[PeerId, int]()
     for index, member in enumerate(obj["spec"]["members"]):

@@ -18,14 +18,14 @@ from veil.wire.nodes import KeyEpoch
 
 
 class Progress(Protocol):
-    """Who is told what is under way (:class:`veil.dev.steps.Steps`)."""
+    """Shows the operator which step is under way (:class:`veil.dev.steps.Steps`)."""
 
     def step(self, text: str) -> AbstractContextManager[None]: ...
 
 
 @dataclass(frozen=True, slots=True)
 class Dealt:
-    """What a ceremony made."""
+    """Describes the epoch that a ceremony has made."""
 
     epoch: KeyEpoch
     digest: Digest
@@ -37,7 +37,7 @@ class Dealt:
 
 
 def next_number(projection: Projection, wanted: int | None) -> Epoch:
-    """``wanted``, or one more than the registry's last. Raises ConfigInvalid for a number that is not over the last."""
+    """Returns ``wanted``, or else the registry's last epoch plus one. Raises ConfigInvalid unless it is above the last."""
     last = max((row.epoch for row in projection.epochs()), default=0)
     if wanted is not None and wanted <= last:
         raise ConfigInvalid(
@@ -47,9 +47,9 @@ def next_number(projection: Projection, wanted: int | None) -> Epoch:
 
 
 async def hold(plan: KeyPlan, committee: Committee, number: Epoch, *, directory: Path, progress: Progress) -> Dealt:
-    """Check the committee, deal, seal, write. Nothing is written unless all of it worked.
+    """Checks the committee, deals and seals the shares, and writes the epoch. Nothing is written unless all of that worked.
 
-    Raises ConfigInvalid for what the plan or the committee cannot be, FheUnavailable, DeadlineExceeded.
+    Raises ConfigInvalid for an impossible plan or committee, FheUnavailable, DeadlineExceeded.
     """
     plan = plan.for_committee(len(committee.peers))
     check_empty(directory)

@@ -25,53 +25,53 @@ class EpochState:
     state: str
     """Active, Prepared (published, not retired, not yet active) or Retired."""
     demands: int
-    """Workloads whose demand is encrypted for it: those that can be placed in it."""
+    """How many workloads have a demand that is encrypted for it, and so can be placed in it."""
     workloads: int
-    """All that ask for resources."""
+    """How many workloads ask for resources."""
     taken: int
-    """Nodes whose registry entry names a journal for their share: members that have come as far as that."""
+    """How many members have taken their share: their entry in the registry names a journal for it."""
 
 
 def states(projection: Projection) -> list[EpochState]:
-    """All epochs, oldest first."""
+    """Returns all epochs, oldest first."""
     active = projection.active_epoch()
-    asking = dict(_asking(projection))
-    named = [epoch for node in projection.nodes() if node.info for epoch, _ in node.info.journals]
+    asking = dict(_workloads_to_place(projection))
+    journal_epochs = [epoch for node in projection.nodes() if node.info for epoch, _ in node.info.journals]
     return [
         EpochState(
             epoch=row.epoch,
             digest=row.digest,
             state=_state(row, active),
-            demands=len(_carried(projection, row.epoch, asking)),
+            demands=len(_with_demand_in(projection, row.epoch, asking)),
             workloads=len(asking),
-            taken=named.count(row.epoch),
+            taken=journal_epochs.count(row.epoch),
         )
         for row in projection.epochs()
     ]
 
 
-def _asking(projection: Projection) -> Iterator[tuple[ObjectId, bytes]]:
-    """Each workload that is to be placed, and the digest of its sealed resources."""
+def _workloads_to_place(projection: Projection) -> Iterator[tuple[ObjectId, bytes]]:
+    """Yields each workload that is to be placed, and the digest of its sealed resources."""
     for row in projection.objects(KINDS["Workload"]):
         envelope = envelope_of(row) if not row.deleting else None
         if envelope is not None and envelope.resources:
             yield row.object_id, envelope.resources
 
 
-def _carried(projection: Projection, epoch: Epoch, asking: Mapping[ObjectId, bytes]) -> set[ObjectId]:
-    """Those that have a demand of just these resources."""
-    carried = set()
-    for of, resources in asking.items():
-        demand = demand_in(projection.object(KINDS["Demand"], demand_id(of, epoch)))
+def _with_demand_in(projection: Projection, epoch: Epoch, asking: Mapping[ObjectId, bytes]) -> set[ObjectId]:
+    """Returns the workloads of ``asking`` that have a demand in ``epoch`` for exactly their current resources."""
+    with_demand = set()
+    for workload_id, resources in asking.items():
+        demand = demand_in(projection.object(KINDS["Demand"], demand_id(workload_id, epoch)))
         if demand is not None and demand.resources == resources:
-            carried.add(of)
-    return carried
+            with_demand.add(workload_id)
+    return with_demand
 
 
 def left_behind(projection: Projection, epoch: Epoch) -> set[ObjectId]:
     """Returns the workloads that can be placed in the active epoch, and could not be in ``epoch``."""
-    active, asking = projection.active_epoch(), dict(_asking(projection))
-    return _carried(projection, active.epoch, asking) - _carried(projection, epoch, asking) if active else set()
+    active, asking = projection.active_epoch(), dict(_workloads_to_place(projection))
+    return _with_demand_in(projection, active.epoch, asking) - _with_demand_in(projection, epoch, asking) if active else set()
 
 
 def _state(row: EpochRow, active: EpochRow | None) -> str:
@@ -82,47 +82,47 @@ def _state(row: EpochRow, active: EpochRow | None) -> str:
 
 def state_of(projection: Projection, epoch: int) -> EpochState:
     """Raises NotFound."""
-    for one in states(projection):
-        if one.epoch == epoch:
-            return one
+    for state in states(projection):
+        if state.epoch == epoch:
+            return state
     raise NotFound(f"the registry has no epoch {epoch}", hint="see `veil key list`")
 
 
 async def activate(
     chain: Registry, projection: Projection, epoch: Epoch, *, threshold: int = 0, force: bool = False
 ) -> list[Epoch]:
-    """Retire every epoch before ``epoch``; which ones. ``threshold``: the epoch's, where it is known.
+    """Retires every epoch before ``epoch``, and returns their numbers. ``threshold`` is the epoch's, if it is known.
 
-    Raises NotFound; ConfigInvalid for a retired one, and unless ``force`` while a workload could not be placed in it: because
-    it has no demand there, or because fewer members than decrypt have taken their shares.
+    Raises NotFound, and ConfigInvalid for a retired epoch. Without ``force`` it also raises ConfigInvalid if a workload has no
+    demand in the epoch, or if fewer than ``threshold`` members have taken their shares.
     """
-    found = state_of(projection, epoch)
-    if found.state == "Retired":
+    target = state_of(projection, epoch)
+    if target.state == "Retired":
         raise ConfigInvalid(f"epoch {epoch} is retired permanently", hint="hold a new ceremony")
-    if found.demands < found.workloads and not force:
+    if target.demands < target.workloads and not force:
         raise ConfigInvalid(
-            f"{found.workloads - found.demands} of {found.workloads} workloads have no demand for epoch {epoch} yet: their "
+            f"{target.workloads - target.demands} of {target.workloads} workloads have no demand for epoch {epoch} yet: their "
             "replicas would keep running, but new ones could not be placed (DemandNotInEpoch)",
             hint="wait until their home nodes have made it (see `veil key list`), or give --force",
         )
-    if found.taken < threshold and not force:
+    if target.taken < threshold and not force:
         raise ConfigInvalid(
-            f"{found.taken} members have their share of epoch {epoch}, and {threshold} are needed to decrypt: nothing could "
+            f"{target.taken} members have their share of epoch {epoch}, and {threshold} are needed to decrypt: nothing could "
             "be placed",
             hint="see NextKeysReady of the members' nodes (`veil doctor`), which may wait for consent; or give --force",
         )
-    before = [one.epoch for one in states(projection) if one.epoch < epoch and one.state != "Retired"]
+    before = [state.epoch for state in states(projection) if state.epoch < epoch and state.state != "Retired"]
     if before:
         await chain.activate_epoch(epoch)
     return before
 
 
 async def retire(chain: Registry, projection: Projection, epoch: Epoch, *, force: bool = False) -> None:
-    """Raises NotFound; ConfigInvalid for one that is retired already, or for the last one unless ``force``."""
-    found = state_of(projection, epoch)
-    if found.state == "Retired":
+    """Retires an epoch. Raises NotFound, and ConfigInvalid if it is retired already, or is the last one and not ``force``."""
+    target = state_of(projection, epoch)
+    if target.state == "Retired":
         raise ConfigInvalid(f"epoch {epoch} is retired already")
-    if found.state == "Active" and projection.next_epoch() is None and not force:
+    if target.state == "Active" and projection.next_epoch() is None and not force:
         raise ConfigInvalid(
             f"epoch {epoch} is the only one: without it nothing is placed", hint="publish another epoch first, or give --force"
         )

@@ -1,7 +1,7 @@
 """Writes and reads a ceremony's result: a directory with a key epoch's blobs, which says which blob is the epoch itself.
 
 Nothing in it is secret: shares are sealed to their members, the key is gone. It can be copied to any machine, and is
-published from one whose node then has all blobs.
+published from any node, which then has all blobs.
 """
 
 from collections.abc import Mapping
@@ -26,7 +26,7 @@ def check_empty(directory: Path) -> None:
 
 
 def save_epoch(directory: Path, epoch: KeyEpoch, blobs: Mapping[Digest, bytes]) -> None:
-    """Write ``blobs`` (the epoch is one of them). What was written in part has no epoch file."""
+    """Writes ``blobs``, of which the epoch is one. The epoch file comes last, so an incomplete directory has none."""
     check_empty(directory)
     directory.mkdir(parents=True, exist_ok=True, mode=0o700)
     store = BlobStore(directory / BLOBS)
@@ -36,17 +36,17 @@ def save_epoch(directory: Path, epoch: KeyEpoch, blobs: Mapping[Digest, bytes]) 
 
 
 def load_epoch(directory: Path) -> tuple[KeyEpoch, BlobStore]:
-    """The epoch in ``directory``, complete and verified by digest, with the store of its blobs.
+    """Returns the epoch in ``directory``, complete and verified by digest, with the store of its blobs.
 
-    Raises ConfigInvalid when it is none, or not whole.
+    Raises ConfigInvalid if the directory has no epoch, or an incomplete one.
     """
     try:
-        named = Digest(bytes.fromhex((directory / EPOCH_FILE).read_text().strip()))
+        epoch_digest = Digest(bytes.fromhex((directory / EPOCH_FILE).read_text().strip()))
     except (OSError, ValueError) as error:
         raise ConfigInvalid(f"{directory} is not the output of a ceremony", hint="give the ceremony's --out directory") from error
     store = BlobStore(directory / BLOBS)
     try:
-        epoch = decode_epoch(store.read(named))
+        epoch = decode_epoch(store.read(epoch_digest))
         for wanted in blobs_of(epoch):
             store.read(wanted)
     except (NotFound, Untrusted) as error:
@@ -57,7 +57,7 @@ def load_epoch(directory: Path) -> tuple[KeyEpoch, BlobStore]:
 
 
 def hand_over(directory: Path, store: BlobStore) -> KeyEpoch:
-    """Put an epoch's blobs where a node finds them, and other nodes through it. Raises ConfigInvalid."""
+    """Copies an epoch's blobs into a node's ``store``, from which other nodes fetch them. Raises ConfigInvalid."""
     epoch, blobs = load_epoch(directory)
     for wanted in [*blobs_of(epoch), digest(epoch)]:
         store.put(blobs.read(wanted))

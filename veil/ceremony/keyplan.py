@@ -33,7 +33,7 @@ _PARSERS: dict[str, Any] = {"cpu": parse_cpu, "memory": parse_bytes, "disk": par
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class KeyPlan:
-    """A ceremony to be held. ``members`` None: as many as the committee file names."""
+    """Describes a ceremony to be held. If ``members`` is None, it has as many as the committee file names."""
 
     threshold: int
     members: int | None = None
@@ -63,7 +63,10 @@ class KeyPlan:
         return replace(self, sizes=revised(self.sizes, least_version)) if self.seals_marks else self
 
     def for_committee(self, members: int) -> "KeyPlan":
-        """The same for exactly ``members``. Raises ConfigInvalid for a number that is not the plan's, or is impossible."""
+        """Returns the plan for exactly ``members``.
+
+        Raises ConfigInvalid for a number that is not the plan's, or is impossible.
+        """
         if self.members not in (None, members):
             raise ConfigInvalid(
                 f"the plan is for {self.members} members, the committee file names {members}",
@@ -90,7 +93,7 @@ def revised(sizes: Encoding, least_version: Release) -> Encoding:
 
 
 def read_plan(path: Path) -> KeyPlan:
-    """The plan in a file. Raises ManifestInvalid with lines, ConfigInvalid."""
+    """Returns the plan in a file. Raises ManifestInvalid with lines, ConfigInvalid."""
     try:
         documents = load(path.read_bytes(), str(path))
     except OSError as error:
@@ -116,7 +119,7 @@ def read_plan(path: Path) -> KeyPlan:
 
 
 def _encoding(spec: dict[str, Any]) -> Encoding:
-    """Veil's own sizes, with those of the plan in their place. Raises CiphertextInvalid when they do not ascend."""
+    """Returns Veil's own sizes, overridden by those of the plan. Raises CiphertextInvalid when they do not ascend."""
     reference: dict[Name, int] = {
         _RESOURCES[name]: _PARSERS[name](value) for name, value in spec.get("referenceNode", {}).items()
     }

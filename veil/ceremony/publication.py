@@ -15,7 +15,7 @@ from veil.wire.nodes import NO_ARCHIVE, CircuitInfo, KeyEpoch
 def publication(
     result: CeremonyResult, committee: Sequence[PeerId], *, mode: Literal["threshold", "designated"] = "threshold"
 ) -> tuple[KeyEpoch, dict[Digest, bytes]]:
-    """What to publish: the epoch (itself one of the blobs) and every blob it names. ``committee`` is the ceremony's."""
+    """Returns the epoch, and the blobs to publish: the epoch itself and all that it names. ``committee`` is the ceremony's."""
     material = result.material
     blobs: dict[Digest, bytes] = {}
 
@@ -47,21 +47,24 @@ def publication(
 
 
 def material_digests(epoch: KeyEpoch) -> list[Digest]:
-    """The public blobs of an epoch that this release reads, the large one last. None of them is code."""
+    """Returns the public blobs of an epoch that this release reads, the large one last. None of them is code."""
     return [Digest(digest) for digest in (epoch.public_key, epoch.encoding, epoch.known_input, epoch.evaluation_keys)]
 
 
 def blobs_of(epoch: KeyEpoch) -> list[Digest]:
-    """Every blob that an epoch names: public material, sealed shares, and the archives that members before 0.8.0 fetch."""
+    """Returns every blob that an epoch names: public material, sealed shares, and archives for members before 0.8.0."""
     archives = [digest for circuit in epoch.circuits for digest in (circuit.server, circuit.client) if digest != NO_ARCHIVE]
     return [*material_digests(epoch), *map(Digest, (*archives, *epoch.shares))]
 
 
 def circuits_named(epoch: KeyEpoch) -> tuple[CircuitSpec, ...]:
-    """The release's circuits that the epoch names. Raises Untrusted if it names none, or one that this release lacks."""
-    specs = tuple(CircuitSpec(one.profile, one.shape, one.candidates, one.marks, one.exact) for one in epoch.circuits)
+    """Returns the circuits that the epoch names. Raises Untrusted if it names none, or one that this release lacks."""
+    specs = tuple(
+        CircuitSpec(circuit.profile, circuit.shape, circuit.candidates, circuit.marks, circuit.exact)
+        for circuit in epoch.circuits
+    )
     hint = "update Veil, or ask an administrator of the cluster to publish a new epoch"
-    if not specs or [spec.name for spec in specs] != [one.name for one in epoch.circuits]:
+    if not specs or [spec.name for spec in specs] != [circuit.name for circuit in epoch.circuits]:
         raise Untrusted(f"epoch {epoch.epoch} names no circuit, or gives one the name of another", hint=hint)
     try:
         for spec in specs:
@@ -72,8 +75,10 @@ def circuits_named(epoch: KeyEpoch) -> tuple[CircuitSpec, ...]:
 
 
 def material_of(epoch: KeyEpoch, blobs: Mapping[Digest, bytes]) -> EpochMaterial:
-    """The epoch's artifacts from its blobs. Raises Untrusted when one is missing or has another digest, and as
-    :func:`circuits_named` does."""
+    """Returns the epoch's material, read from its blobs.
+
+    Raises Untrusted when a blob is missing or has another digest, and as :func:`circuits_named` does.
+    """
     for digest in material_digests(epoch):
         if digest not in blobs or sha256(blobs[digest]) != digest:
             raise Untrusted(f"the epoch's blob {digest.hex()[:16]} is not what the chain names")

@@ -1,4 +1,4 @@
-"""A member's one-time keys, to which a ceremony seals its share: one for each epoch's number, until the share is journalled.
+"""Keeps the one-time keys to which ceremonies seal a member's share: one for each epoch, until the share is journalled.
 
 Every node can fetch the sealed shares, and keep them. If they were sealed to the members' identity keys, which never change, a
 later theft of enough of these keys would open every past epoch. A key that is forgotten opens nothing.
@@ -84,7 +84,7 @@ class SealingKeys:
             ) from error
 
     def _write(self, epoch: Epoch) -> PrivateKey:
-        """A crash leaves the whole key, or a draft whose key was never reported."""
+        """Generates and stores a key. A crash leaves the whole key, or a draft whose key was never reported."""
         key, draft = PrivateKey.generate(), self._folder / "draft"
         draft.unlink(missing_ok=True)
         with open(os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as file:
@@ -96,7 +96,7 @@ class SealingKeys:
         return key
 
     def _give_to_node(self, path: Path) -> None:
-        """An operator may run the command as root, while the node runs as the owner of its directory."""
+        """Gives a file to the owner of the node's directory, because an operator may run the command as root."""
         if os.geteuid() == 0:
             owner = self._directory.stat()
             os.chown(path, owner.st_uid, owner.st_gid, follow_symlinks=False)

@@ -76,9 +76,7 @@ def without_dropped(live: Obj, applied: Obj) -> Obj:
 
 
 def _said(obj: Obj) -> set[Path]:
-    """Returns the paths of the fields, of the items of lists, and of the maps that hold defaults or mean something while they are
-    empty.
-    """
+    """Returns the paths of fields, of list items, and of the maps that hold defaults or mean something while they are empty."""
     paths = set()
     for path in fields_of(obj):
         paths.add(path)

@@ -1,4 +1,4 @@
-"""A key ceremony among several dealers, none of which ever has the key (docs/internals/joint-ceremony.md).
+"""Holds a key ceremony among several dealers, none of which ever has the key (docs/internals/joint-ceremony.md).
 
-:mod:`veil.ceremony.joint.holding` is what the command calls, and :mod:`veil.ceremony.joint.ports` is what it has to bring.
+:mod:`veil.ceremony.joint.holding` is what the command calls, and :mod:`veil.ceremony.joint.ports` is what it must provide.
 """

@@ -1,15 +1,16 @@
-"""Words the error for a dealer that does not do its part: what is known of it, and what the operator does next.
+"""Builds the error for a dealer that does not do its part: what is known of it, and what the operator does next.
 
 Silence proves nothing: the other dealer may be down, or be waiting for a third. So these are reports, and the seeds stay.
 
-But a cheat that sees the pick go against it can only stop, and a new attempt would be its new chance. So from its own coin to the
-end of its checks a dealer has all others on record as stopped. :func:`record_stop` narrows that down to those that it misses.
+But a cheat that sees the *pick* (the choice of the run that is kept) go against it can only stop, and a new attempt would give it
+a new chance. So from opening its own coin until the end of its checks, a dealer has all others on record as stopped.
+:func:`record_stop` narrows that down to the dealers whose posts it lacks.
 
 A stop between the checks and ``reopen`` leaves no record, because the opened runs were right.
 
-A dealer that gives up is named at once. One that posts nothing, too much, an old post, another ceremony's, a payload against
-its digest or a block far in the future is named when the step's time is over: by default after 30 minutes, which in ``checked``
-begin again with each run that another dealer reports.
+A dealer that gives up is named at once. Other dealers are named when the step's time is over: those that post nothing, too much,
+an old post, another ceremony's post, a payload that does not match its digest, or a block far in the future. That time is 30
+minutes by default. In ``checked`` it starts again with each run that another dealer reports.
 
 Two reports end the attempt and delete the seeds: another hash of the block, where no coin is open yet, and another draft or
 result, if the reopened run convicts no dealer.
@@ -60,27 +61,28 @@ def absence(
     """Returns the error of the dealer ``me`` for those that have not done their part of ``step``."""
     peers = [attempt.peers[dealer] for dealer in missing]
     lines = [_line(attempt, names, step, dealer, standing) for dealer, standing in missing.items()]
-    left, without = any(standing.left for standing in missing.values()), advice(attempt, step, listed(names, peers))
+    has_any_left, next_steps = any(standing.left for standing in missing.values()), advice(attempt, step, listed(names, peers))
     awaited = {other for standing in missing.values() for other in standing.waits_for} - {me, *missing}
     if _is_escape(attempt, step) and (suspects := [attempt.peers[other] for other in attempt.dealers if other in awaited]):
-        without += (
+        next_steps += (
             f". Leave out {listed(names, suspects)} too: a cheat can also keep an honest dealer waiting here until it gives up, "
             "and nothing proves who has stopped whom"
         )
-    if left:
-        return DealerLeft("\n".join(lines), peers, hint=f"give up here too, with {GIVE_UP}. {without}")
+    if has_any_left:
+        return DealerLeft("\n".join(lines), peers, hint=f"give up here too, with {GIVE_UP}. {next_steps}")
     return DealersMissing(
         "\n".join(lines),
         peers,
         hint=f"nothing is lost: when all dealers run the same command again, it goes on from here. If one does not come back, "
-        f"give up with {GIVE_UP}. {without}",
+        f"give up with {GIVE_UP}. {next_steps}",
     )
 
 
 async def record_stop(files: CeremonyFiles, transcript: DealerTranscript, posts: AttemptPosts) -> list[PeerId]:
     """Records and returns the dealers that may be escaping a check by this stop; none at a step where no cheat can.
 
-    They are those that this dealer misses, and those that these wait for. If it misses none, it has stopped its own checks.
+    They are the dealers whose header is missing, and those that these wait for. If none is missing, this dealer has stopped its
+    own checks, and all others stay on record.
     """
     attempt, step = transcript.attempt, transcript.last
     if step is None or not _is_escape(attempt, step):

@@ -1,7 +1,7 @@
-"""Holds what both kinds of joint ceremony share: a dealer's parts, and the two ends of a run, signed or opened.
+"""Holds what both kinds of joint ceremony share: a dealer's state, and the two ways a kept run ends: signed or opened.
 
-The steps are written once, as if nothing ever stopped. After a restart they are taken again from the start, and what the
-transcript has is not said anew.
+The steps are written once, as if nothing ever stopped. After a restart they are taken again from the start, and a header that the
+transcript has is not signed again.
 """
 
 from abc import ABC, abstractmethod

@@ -31,7 +31,10 @@ class Conviction:
 
 
 class CheatProven(Exception):
-    """Ends a ceremony. ``accusation`` is this dealer's own, or another's false one: either convinces every honest dealer."""
+    """Ends a ceremony. ``accusation`` is this dealer's own or another's, and convinces every honest dealer.
+
+    A false one convicts its signer.
+    """
 
     def __init__(self, conviction: Conviction, accusation: DealerAccusation | Signed) -> None:
         super().__init__(conviction.finding)
@@ -56,9 +59,10 @@ class CeremonyCourt:
             )
 
     async def judge(self, accuser: int, accusation: DealerAccusation) -> Conviction | None:
-        """Returns the cheat that the accusation proves, and else the accuser.
+        """Convicts the cheat that the accusation proves, or else the accuser.
 
-        None is for the charge ``partial`` only. It needs an evaluation in floating point, in which honest machines may differ.
+        It returns None only for an unproven charge ``partial``. That needs an evaluation in floating point, in which honest
+        machines may differ.
         """
         headers = [header for signed in accusation.exhibits if (header := self.attempt.read(signed))]
         conviction = await self._try(accusation.charge, headers, accusation.attachment)
@@ -71,8 +75,8 @@ class CeremonyCourt:
             if flaw := flaw_of(self.attempt, header):
                 return Conviction(header.dealer, flaw)
         match charge, headers:
-            case "two-headers", [one, other]:
-                return _two_headers(one, other)
+            case "two-headers", [first_header, second_header]:
+                return _two_headers(first_header, second_header)
             case "changed", [first, second]:
                 return _changed(first, second)
             case "withheld", [*_, opening]:
@@ -86,7 +90,10 @@ class CeremonyCourt:
         return None
 
     def _withheld(self, opening: SignedHeader, headers: Sequence[SignedHeader]) -> Conviction | None:
-        """An honest dealer computes the pick from the very coins that its opening follows."""
+        """Convicts a dealer that withheld the seed of another run than the kept one.
+
+        An honest dealer computes the pick from the very coins that its opening follows.
+        """
         coins = self._whole(COIN, headers)
         if opening.step != OPEN or coins is None or opening.follows != digest_of_step(coins):
             return None
@@ -96,18 +103,21 @@ class CeremonyCourt:
         return Conviction(opening.dealer, f"withheld its seed of run {withheld + 1}, though run {kept + 1} is the one to keep")
 
     def _refused(self, header: SignedHeader, message: bytes) -> Conviction | None:
-        """An honest dealer's message is valid whatever it has received, and validity depends on no secret."""
-        step, named = header.step, sha256(message)
-        if step.kind != "play" or step.turn >= self.mathematics.turns or named not in header.says:
+        """Convicts the sender of an invalid message.
+
+        An honest dealer's message is valid whatever it has received, and validity depends on no secret.
+        """
+        step, message_digest = header.step, sha256(message)
+        if step.kind != "play" or step.turn >= self.mathematics.turns or message_digest not in header.says:
             return None
         try:
-            self.mathematics.check_message(step.turn, header.dealer, header.says.index(named), message)
+            self.mathematics.check_message(step.turn, header.dealer, header.says.index(message_digest), message)
         except MessageInvalid as error:
             return Conviction(header.dealer, f"sent {error.message}, among its {owed(step)}")
         return None
 
     def _approval(self, answer: SignedHeader, approval: SignedHeader, draft: bytes) -> Conviction | None:
-        """An honest dealer signs the draft whose digest its answer has."""
+        """Convicts a dealer whose signature is not of the draft that its answer names. An honest dealer signs that draft."""
         if (answer.step.kind, approval.step, answer.dealer) != ("answer", SIGN, approval.dealer):
             return None
         if sha256(draft) != answer.says[0]:
@@ -120,7 +130,7 @@ class CeremonyCourt:
         return None
 
     async def _replayed(self, run: int, headers: Sequence[SignedHeader], *, to_the_answer: bool) -> Conviction | None:
-        """Plays a run of its opened seeds, and convicts the signer of the first header that differs.
+        """Replays a run from its opened seeds, and convicts the signer of the first header that differs.
 
         That header follows headers which all agree with the replay. So its signer received what the replay did, has the same
         seed, and would have signed the same.
@@ -128,8 +138,11 @@ class CeremonyCourt:
         seeds = self._seeds(run, headers)
         if seeds is None:
             return None
-        played = ChainMap(*(self.attempt.players_seeds(dealer, seed) for dealer, seed in enumerate(seeds)))
-        players = [await self.mathematics.player(self.attempt.context(run), one, played[one]) for one in sorted(played)]
+        seeds_by_player = ChainMap(*(self.attempt.players_seeds(dealer, seed) for dealer, seed in enumerate(seeds)))
+        players = [
+            await self.mathematics.player(self.attempt.context(run), number, seeds_by_player[number])
+            for number in sorted(seeds_by_player)
+        ]
         parts, before = list[bytes](), None
         async with aclosing(self._statements(run, players, parts if to_the_answer else None)) as statements:
             async for step, due in statements:
@@ -137,7 +150,7 @@ class CeremonyCourt:
                 if signed is None or (before and any(header.follows != before for header in signed)):
                     return None
                 for header in signed:
-                    if header.says != tuple(said for one in self.attempt.players_of(header.dealer) for said in due[one]):
+                    if header.says != tuple(value for number in self.attempt.players_of(header.dealer) for value in due[number]):
                         return Conviction(header.dealer, f"did not follow its seed in its {owed(step)}")
                 before = digest_of_step(signed)
         return await self._partial(run, players, parts, headers) if to_the_answer else None
@@ -161,7 +174,10 @@ class CeremonyCourt:
     async def _partial(
         self, run: int, players: Sequence[RunPlayer], parts: list[bytes], headers: Sequence[SignedHeader]
     ) -> Conviction | None:
-        """After a run without deviation, a partial is a function of the dealer's seed and of the result that it names."""
+        """Convicts a dealer whose partial decryption is wrong.
+
+        After a run without deviation, a partial is a function of the dealer's seed and of the result that it names.
+        """
         answers = self._whole(CeremonyStep(kind="answer", run=run), headers)
         if answers is None:
             return None
@@ -169,7 +185,7 @@ class CeremonyCourt:
         due = [await player.partial(keys) for player in players]
         for answer in answers:
             _, result, *partials = answer.says
-            if result == sha256(keys.result) and partials != [due[one] for one in self.attempt.players_of(answer.dealer)]:
+            if result == sha256(keys.result) and partials != [due[number] for number in self.attempt.players_of(answer.dealer)]:
                 return Conviction(answer.dealer, f"did not follow its seed in its {owed(answer.step)}")
         return None
 
@@ -184,19 +200,25 @@ class CeremonyCourt:
 
     def _whole(self, step: CeremonyStep, headers: Sequence[SignedHeader]) -> list[SignedHeader] | None:
         """Returns the step's headers, if there is exactly one of each dealer and they are in order."""
-        found = [header for header in headers if header.step == step]
-        return found if [header.dealer for header in found] == list(self.attempt.dealers) else None
+        step_headers = [header for header in headers if header.step == step]
+        return step_headers if [header.dealer for header in step_headers] == list(self.attempt.dealers) else None
 
 
-def _two_headers(one: SignedHeader, other: SignedHeader) -> Conviction | None:
-    """An honest dealer writes its header down before it posts it, and posts no other for that step."""
-    if (one.dealer, one.step) != (other.dealer, other.step) or one.same_as(other):
+def _two_headers(first: SignedHeader, second: SignedHeader) -> Conviction | None:
+    """Convicts a dealer that signed two headers for one step.
+
+    An honest dealer stores its header before it posts it, and posts no other for that step.
+    """
+    if (first.dealer, first.step) != (second.dealer, second.step) or first.same_as(second):
         return None
-    return Conviction(one.dealer, f"signed two different headers for its {owed(one.step)}")
+    return Conviction(first.dealer, f"signed two different headers for its {owed(first.step)}")
 
 
 def _changed(first: SignedHeader, second: SignedHeader) -> Conviction | None:
-    """An honest dealer compares the two itself, and stops instead of signing a difference."""
+    """Convicts a dealer that repeated a step differently after the pick.
+
+    An honest dealer compares the two itself, and stops instead of signing a difference.
+    """
     if first_time_of(second.step) != first.step or first.dealer != second.dealer or first.says == second.says:
         return None
     return Conviction(first.dealer, f"changed its {owed(second.step)} after the pick")

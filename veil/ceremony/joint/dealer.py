@@ -89,21 +89,21 @@ class JointDealer(BoundDealer):
                 others,
                 hint="no run was picked. Compare the block with the other operators, and begin a new ceremony",
             )
-        if self.transcript.said(CHECKED) is None:  # this coin tells the pick; however the attempt ends, that is on record
+        if self.transcript.said(CHECKED) is None:  # this coin reveals the pick, so any stop from here on is on record
             self.files.save_stops(self._attempt.name, set(self._attempt.peers) - {self.site.identity.peer_id})
         return RunPick(self._attempt.kept(await self._lockstep.announce(COIN, self.secrets.coin)), block, block_hash)
 
     async def _hash_of(self, block: int, *, named_by: int) -> bytes:
-        found: list[bytes] = []
+        hashes: list[bytes] = []
 
         async def ask() -> None:
             with suppress(Unavailable):
                 if block_hash := await self.site.blocks.confirmed_hash(block):
-                    found.append(block_hash)
+                    hashes.append(block_hash)
 
-        await self._lockstep.watch(HEAD, ask, lambda: bool(found))
-        if found:
-            return found[0]
+        await self._lockstep.watch(HEAD, ask, lambda: bool(hashes))
+        if hashes:
+            return hashes[0]
         head, peer = await self.site.blocks.head(), self._attempt.peers[named_by]
         hint = "nothing is lost: the same command goes on when the chain has confirmed the block"
         if head >= block - 1:

@@ -68,9 +68,9 @@ class CeremonyFiles:
         _write(self._attempt / "hellos", hellos)
 
     def steps(self) -> list[StepRecord]:
-        """Returns the steps in order. Raises ConfigInvalid for a gap: the dealer would sign that step anew."""
-        found = (_read(self._attempt / f"step-{number}", StepRecord) for number in count())
-        records = [record for record in takewhile(lambda record: record is not None, found) if record]
+        """Returns the steps in order. Raises ConfigInvalid for a gap: the dealer would sign that step again."""
+        numbered = (_read(self._attempt / f"step-{number}", StepRecord) for number in count())
+        records = [record for record in takewhile(lambda record: record is not None, numbered) if record]
         if len(records) != len(list(self._attempt.glob("step-*"))):
             raise damaged(self._attempt / f"step-{len(records)}")
         return records
@@ -102,7 +102,7 @@ class CeremonyFiles:
         return path
 
     def stops_of(self, dealer: PeerId, *, besides: Digest | None) -> list[Path]:
-        """Returns the records of the attempts in which ``dealer`` has stopped, but for the attempt of the name ``besides``."""
+        """Returns the records of the attempts in which ``dealer`` has stopped, except the attempt named ``besides``."""
         paths = sorted((self._directory / "stopped").glob(f"{peer_id_text(dealer)}.*"))
         return [path for path in paths if besides is None or path != self._stop(dealer, besides)]
 
@@ -120,7 +120,7 @@ class CeremonyFiles:
         return self._directory / "stopped" / f"{peer_id_text(dealer)}.{attempt.hex()[:16]}"
 
     def idle_s(self) -> float:
-        """Returns how long ago the attempt last got on."""
+        """Returns how long ago the attempt last made progress."""
         return time.time() - self._attempt.stat().st_mtime
 
     def discard(self) -> None:

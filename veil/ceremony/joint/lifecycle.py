@@ -89,12 +89,12 @@ async def prepare(site: DealerSite, files: CeremonyFiles, names: DealerNames) ->
     unfinished = transcript.attempt.name if transcript else None
     stops = {dealer: paths for dealer in names if (paths := files.stops_of(dealer, besides=unfinished))}
     if stops:
-        who = listed(names, stops)
+        stopped = listed(names, stops)
         records = " ".join(str(path) for paths in stops.values() for path in paths)
         raise DealerRefused(
-            f"an earlier ceremony with {who} ended after the pick, before the runs were checked: that is how a cheat escapes",
+            f"an earlier ceremony with {stopped} ended after the pick, before the runs were checked: that is how a cheat escapes",
             stops,
-            hint=f"hold the ceremony without {who}. If you accept that a cheat gets one more chance, delete {records}",
+            hint=f"hold the ceremony without {stopped}. If you accept that a cheat gets one more chance, delete {records}",
         )
 
 

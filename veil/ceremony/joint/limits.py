@@ -26,4 +26,4 @@ POLL_FRACTION = 0.1
 """A dealer asks again after this part of the time that it has waited: so polling adds at most that part to a wait."""
 
 QUIET_S = 10.0
-"""After this long in one step the operator is told whom the dealer waits for."""
+"""After this long in one step, the dealer reports to the operator which dealers it waits for."""

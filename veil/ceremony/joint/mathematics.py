@@ -47,7 +47,7 @@ class RunPlayer(Protocol):
 
 
 class RunMathematics(Protocol):
-    """Makes keys of seeds. ``context`` names the run."""
+    """Makes keys from seeds. ``context`` names the run."""
 
     @property
     def turns(self) -> int: ...
@@ -110,11 +110,11 @@ class JointMathematics:
         return _ThreadedPlayer(await asyncio.to_thread(DealerRun, replace(self.terms, context=context), dealer, seed))
 
     async def keys(self, context: bytes, parts: list[bytes]) -> KeysOnTrial:
-        def added() -> tuple[EpochMaterial, Sequence[Sequence[bytes]]]:
+        def add_parts() -> tuple[EpochMaterial, Sequence[Sequence[bytes]]]:
             keys = add_up(replace(self.terms, context=context), (parts.pop(0) for _ in range(len(parts))))
             return epoch.material_of_keys(self.plan, self.encoding, keys, self.terms.dealers), keys.boxes
 
-        material, boxes = await asyncio.to_thread(added)
+        material, boxes = await asyncio.to_thread(add_parts)
         known, result = await known_answer(material)
         return KeysOnTrial(material=replace(material, classes=(known,)), boxes=boxes, result=result)
 

@@ -141,7 +141,7 @@ class DealersMeeting:
             if peer not in self._greetings:
                 return self._troubles[peer]
             pairs = zip(self._peers, self._greetings[peer].seen, strict=False)
-            unread = [of for of, seen in pairs if (hello := self._hello_of(of)) and seen != digest(hello)]
+            unread = [dealer for dealer, seen in pairs if (hello := self._hello_of(dealer)) and seen != digest(hello)]
             return f"it has not read the present hello of {listed(self._names, unread) or 'every dealer'}"
 
         blamed = self._to_blame(absent)

@@ -32,12 +32,12 @@ def stage(files: CeremonyFiles, epoch: KeyEpoch, blobs: Mapping[Digest, bytes]) 
 
 def check_out(files: CeremonyFiles, out: Path) -> None:
     """Raises ConfigInvalid unless ``out`` is empty, or holds no more than what this dealer has begun to write there."""
-    named = _named(out)
+    out_digest = _epoch_digest_in(out)
     if files.epoch.exists():
         begun = out.is_dir() and all(path.name in (BLOBS, EPOCH_FILE, f".{EPOCH_FILE}.new") for path in out.iterdir())
-        if begun and named in (b"", _named(files.epoch)):
+        if begun and out_digest in (b"", _epoch_digest_in(files.epoch)):
             return
-    elif named and files.seeds() is None and files.finished().endswith(named):
+    elif out_digest and files.seeds() is None and files.finished().endswith(out_digest):
         return
     check_empty(out)
 
@@ -55,7 +55,7 @@ def deliver(files: CeremonyFiles, out: Path) -> KeyEpoch:
     return epoch
 
 
-def _named(directory: Path) -> bytes:
+def _epoch_digest_in(directory: Path) -> bytes:
     """Returns the digest of the epoch in a directory, or nothing."""
     try:
         return bytes.fromhex((directory / EPOCH_FILE).read_text())

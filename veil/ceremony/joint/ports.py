@@ -16,8 +16,8 @@ PATIENCE_S = 30 * 60.0
 class Post(Protocol):
     """Keeps this dealer's posts by name, and fetches those of other dealers.
 
-    A post stays until it is replaced or dropped, also while no command runs. Nothing that arrives is believed for the way it
-    came: the protocol checks signatures and digests.
+    A post stays until it is replaced or dropped, also while no command runs. The transport is not trusted: the protocol checks
+    signatures and digests.
     """
 
     async def put(self, name: str, content: bytes, *, readers: Collection[PeerId] | None) -> None:

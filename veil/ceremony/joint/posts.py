@@ -29,7 +29,10 @@ _PAYLOAD = "payload."
 
 @dataclass(frozen=True, slots=True)
 class AttemptPosts:
-    """Reading raises Unavailable, LimitExceeded for too large a post, and Untrusted for one that is not what it claims."""
+    """Writes and reads the posts of one attempt.
+
+    Reading raises Unavailable, LimitExceeded for too large a post, and Untrusted for one that is not what it claims.
+    """
 
     site: DealerSite
     attempt: CeremonyAttempt

@@ -1,4 +1,4 @@
-"""Lists the steps of a joint ceremony: how the operator hears of each, and the form of what a header says in it."""
+"""Lists the steps of a joint ceremony: how messages describe each, and the form of what a header says in it."""
 
 from veil.ceremony.joint.attempt import CeremonyAttempt, SignedHeader
 from veil.types import DIGEST_BYTES
@@ -49,7 +49,7 @@ def first_time_of(step: CeremonyStep) -> CeremonyStep | None:
 def flaw_of(attempt: CeremonyAttempt, header: SignedHeader) -> str:
     """Returns why no honest dealer signs this header, whatever it has received; or nothing."""
     says, dealer, runs = header.says, header.dealer, attempt.terms.runs
-    sizes, players = [len(said) for said in says], len(attempt.players_of(dealer))
+    sizes, players = [len(value) for value in says], len(attempt.players_of(dealer))
     match header.step.kind:
         case "play" | "again":
             well_formed = sizes == [DIGEST_BYTES for _ in attempt.dealers] * players

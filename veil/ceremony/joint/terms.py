@@ -12,7 +12,7 @@ from veil.types import PeerId
 from veil.wire.peers.joint_ceremony import CeremonyTerms
 
 DealerNames = Mapping[PeerId, str]
-"""Has the names of this dealer's fellows, by which messages call them."""
+"""Holds the names by which messages call the dealers."""
 
 
 def listed(names: DealerNames, peers: Iterable[bytes]) -> str:

@@ -48,8 +48,11 @@ class DealerTranscript:
         return [header for step in steps for header in self.whole(step)]
 
     def echo(self) -> tuple[Signed, ...]:
-        """Returns the headers of the last two steps. No dealer is further behind: the last but one has its header."""
-        return tuple(header.signed for held in list(self._steps.values())[-2:] for header in held.values())
+        """Returns the headers of the last two steps.
+
+        No dealer is further behind, because each has signed the last step but one.
+        """
+        return tuple(header.signed for step_headers in list(self._steps.values())[-2:] for header in step_headers.values())
 
     def begin(self, step: CeremonyStep, says: tuple[bytes, ...]) -> None:
         """Signs this dealer's header of a new step."""
@@ -62,9 +65,11 @@ class DealerTranscript:
 
     def add(self, header: SignedHeader) -> None:
         """Keeps another dealer's header of the last step."""
-        held = self._steps[header.step]
+        step_headers = self._steps[header.step]
         assert header.step == self.last
-        assert header.dealer not in held
-        assert header.follows == held[self.me].follows
-        self._files.save_step(len(self._steps) - 1, StepRecord(headers=tuple(one.signed for one in [*held.values(), header])))
-        held[header.dealer] = header
+        assert header.dealer not in step_headers
+        assert header.follows == step_headers[self.me].follows
+        self._files.save_step(
+            len(self._steps) - 1, StepRecord(headers=tuple(stored.signed for stored in [*step_headers.values(), header]))
+        )
+        step_headers[header.dealer] = header

@@ -57,11 +57,13 @@ class TwinDealer(BoundDealer):
             return None
 
     async def _play(self, turn: int, players: Mapping[int, RunPlayer]) -> None:
-        """The message from pair X to pair Y is missing at dealer X alone, and dealer Y brings it."""
+        """Plays one turn. Only dealer X cannot compute the message from pair X to pair Y, so it gets that from dealer Y."""
         me, step = self.transcript.me, CeremonyStep(kind="play", turn=turn)
         sent = {pair: player.send(turn) for pair, player in players.items()}
         says = tuple(digest for messages in sent.values() for digest in digests_of(messages, PAIRS))
-        headers = await self._lockstep.offer(step, says, {pair: to[me] for pair, to in sent.items() if me in to})
+        headers = await self._lockstep.offer(
+            step, says, {pair: messages_by_pair[me] for pair, messages_by_pair in sent.items() if me in messages_by_pair}
+        )
         digests = self._agreed(step, [header.says for header in headers])[me]
         due = {
             pair: DuePayload(size, digests[pair]) for pair in players if (size := self.mathematics.message_bytes(turn, me, pair))

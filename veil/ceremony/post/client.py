@@ -20,7 +20,7 @@ from veil.wire.codec import decode, encode
 from veil.wire.peers.posts import PIECE_BYTES, PIECE_MESSAGE_MAX_BYTES, PostPiece, PostQuestion
 
 NODE_TIMEOUT_S = 60.0
-"""How long the own node may take. It gives up on another node earlier, so then it stands still itself."""
+"""How long this dealer's own node may take. It gives up on other nodes sooner, so a longer wait means that it is stuck."""
 
 PIECE_ATTEMPTS = 4
 """How often a later piece is asked for: a connection that breaks once should not cost the pieces that have come."""

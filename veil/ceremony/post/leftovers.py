@@ -9,7 +9,7 @@ STATE = "ceremony"
 
 
 def clear_abandoned(node_directory: Path, now_s: float) -> list[str]:
-    """Deletes what has not changed for KEPT_S, and returns the words for it. It blocks, and raises OSError."""
+    """Deletes what has not changed for KEPT_S, and returns the names of what it deleted. It blocks, and raises OSError."""
     deleted = ["messages"] if PostShelf(node_directory).clear_if_abandoned(now_s) else []
     if (node_directory / STATE).exists():
         from veil.ceremony.joint.files import forget_abandoned  # most nodes are never dealers

@@ -14,14 +14,14 @@ QUEUED_MAX_S = 0.1
 
 
 class PieceWindow:
-    """``size`` pieces may be on their way: 1 to PIECES_MAX."""
+    """Holds how many pieces may be on their way: ``size``, from 1 to PIECES_MAX."""
 
     def __init__(self) -> None:
         self.size = 1
         self._fastest_s = math.inf
 
     def came(self, took_s: float) -> None:
-        """Takes the time from a question to its piece."""
+        """Adjusts the size by ``took_s``, the time from a request to its piece."""
         self._fastest_s = min(self._fastest_s, took_s)
         queued = took_s - self._fastest_s > QUEUED_MAX_S
         self.size = max(1, self.size // 2) if queued else min(PIECES_MAX, self.size + 1)

@@ -1,4 +1,4 @@
-"""Is the dealer's process: the only one with a ceremony's seeds. Its node carries its posts, and reads the chain for it."""
+"""Runs the dealer's process, the only one with a ceremony's seeds. Its node carries its posts, and reads the chain for it."""
 
 import asyncio
 import os
@@ -37,7 +37,7 @@ from veil.types import ClusterId, Epoch, PeerId
 from veil.wire.dealers import TWIN_RUNS
 
 NICENESS = 10
-"""Placement goes first."""
+"""The dealer runs at a low priority, so that placement goes first."""
 
 
 class NodePipes:
@@ -47,7 +47,7 @@ class NodePipes:
         self._incoming = incoming
         self._outgoing = outgoing
         self._asking = threading.Lock()
-        """A question whose task was cancelled still reads its own answer."""
+        """With this lock, a question whose task was cancelled still reads its own answer."""
 
     async def head(self) -> int:
         return (await asyncio.to_thread(self._ask, None)).head

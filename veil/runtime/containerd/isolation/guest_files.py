@@ -97,7 +97,7 @@ def _stand_in(name: str) -> str:
 
 
 def _make_net(proc: Path) -> None:
-    """Makes the stand-in for /proc/net. Only a link can cover that link, and its target lies in the stand-in for /proc/fs."""
+    """Covers /proc/net, which is a link, with another link: nothing else can. Its target lies in the made-up /proc/fs."""
     for name in _NET_ZEROED:
         write(proc / "fs/net" / name, _zeroed(PROC / "net" / name))
     for name in filter(_NET_ALLOWED.fullmatch, os.listdir(PROC / "net")):
