@@ -1,7 +1,7 @@
 """Decides whether a drain may stop a Pod now, by its workload's strategy and by PodDisruptionBudgets. Pure.
 
 Budgets count as in Kubernetes' disruption controller and its eviction API. A replica never runs on two nodes, so a move cannot
-surge: a strategy that spares no replica spares one.
+surge: a strategy that allows no replica to be unavailable is read as allowing one.
 """
 
 from collections.abc import Collection, Mapping
@@ -41,18 +41,20 @@ class BudgetCount:
 
 
 def count_budget(spec: Obj, pods: Collection[CountedPod]) -> BudgetCount:
-    """Returns how a valid budget stands among all ``pods`` of its namespace."""
+    """Returns the status figures of a valid budget, given all ``pods`` of its namespace."""
     selected = [pod for pod in pods if _covers(spec, pod)]
     healthy = sum(pod.is_ready and not pod.is_leaving for pod in selected)
     replicas = sum({pod.workload: pod.replicas for pod in selected}.values())
     if "maxUnavailable" in spec:
         return BudgetCount(replicas, healthy, max(0, replicas - figure_of(spec["maxUnavailable"], replicas, round_up=True)))
-    least = spec.get("minAvailable", 0)
-    return BudgetCount(len(selected) if isinstance(least, int) else replicas, healthy, figure_of(least, replicas, round_up=True))
+    min_available = spec.get("minAvailable", 0)
+    return BudgetCount(
+        len(selected) if isinstance(min_available, int) else replicas, healthy, figure_of(min_available, replicas, round_up=True)
+    )
 
 
 def budget_spares(spec: Obj, pod: CountedPod, pods: Collection[CountedPod]) -> bool:
-    """True if a valid budget lets ``pod`` stop. ``pods`` has it as leaving."""
+    """True if a valid budget lets ``pod`` stop. In ``pods`` it is already marked as leaving."""
     if not _covers(spec, pod) or not pod.is_running:
         return True
     if not pod.is_ready and spec.get("unhealthyPodEvictionPolicy") == "AlwaysAllow":
@@ -62,7 +64,7 @@ def budget_spares(spec: Obj, pod: CountedPod, pods: Collection[CountedPod]) -> b
 
 
 def strategy_spares(desired: Desired, pod: CountedPod, pods: Collection[CountedPod]) -> bool:
-    """True if enough other replicas of its workload are available. ``pods`` has it as leaving."""
+    """True if its workload has enough other available replicas for ``pod`` to stop. In ``pods`` it is marked as leaving."""
     available = sum(other.workload == pod.workload and other.is_available and not other.is_leaving for other in pods)
     return not pod.is_ready or available >= desired.replicas - max(1, desired.strategy.max_unavailable)
 

@@ -21,15 +21,19 @@ RUN_AGAIN = "delete it and apply it again"
 
 
 def outcome_of(workload: Obj) -> WorkOutcome | None:
-    """Returns how the present template has ended. A Job's conditions say so a moment before the chain does."""
+    """Returns how the present template has ended, or None. A Job's conditions show the end a moment before the chain does."""
     desired = desired_of(workload)
     if desired.is_over:
         return ended(workload)
     if not desired.replicas or not is_job(workload["spec"]):
         return None
     conditions, generation = conditions_of(workload), workload["metadata"]["generation"]
-    true = {one["type"]: one for one in conditions if one["status"] == "True" and one.get("observedGeneration") == generation}
-    if (end := true.get("Complete") or true.get("Failed")) is None:
+    true_conditions = {
+        condition["type"]: condition
+        for condition in conditions
+        if condition["status"] == "True" and condition.get("observedGeneration") == generation
+    }
+    if (end := true_conditions.get("Complete") or true_conditions.get("Failed")) is None:
         return None
     reason = ALL_SUCCEEDED if end["type"] == "Complete" else end["reason"]
     at_s = int(datetime.fromisoformat(end["lastTransitionTime"]).timestamp())
@@ -37,10 +41,10 @@ def outcome_of(workload: Obj) -> WorkOutcome | None:
 
 
 def lasting_outcome(live: Obj, spec: Obj) -> WorkOutcome | None:
-    """Returns the end that still holds when ``live`` gets ``spec``; None unless it is a finished Job whose pods stay the same.
+    """Returns the outcome that holds when ``live`` gets ``spec``; None unless it is a finished Job whose pods stay the same.
 
     Where this node cannot read the pods, they count as the same. Raises Forbidden for more completions, which would be reported
-    as done. Those that only follow the parallelism are accepted, as in Kubernetes.
+    as done. Completions that only follow the parallelism are accepted, as in Kubernetes.
     """
     if not is_job(spec) or (outcome := outcome_of(live)) is None:
         return None
@@ -67,7 +71,10 @@ def _has_other_pods(live: Obj, spec: Obj) -> bool:
 
 
 def _pods(spec: Obj) -> Obj:
-    """Returns what the pods run, and when a user last asked to restart them. Charts change labels with every version."""
+    """Returns what the pods run, and when a user last asked to restart them.
+
+    Labels are left out, because charts change them with every version.
+    """
     template = {name: value for name, value in as_reserved(spec["template"]).items() if name not in OF_TEMPLATE}
-    notes = (template.get("metadata") or {}).get("annotations") or {}
-    return template | {"metadata": {name: value for name, value in notes.items() if name.endswith("/restartedAt")}}
+    annotations = (template.get("metadata") or {}).get("annotations") or {}
+    return template | {"metadata": {name: value for name, value in annotations.items() if name.endswith("/restartedAt")}}

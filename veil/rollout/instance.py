@@ -19,12 +19,12 @@ PORT_TAKEN = "PortTaken"
 """An Instance has this reason when another one on its node publishes its port."""
 
 LISTENING, SCALED_DOWN = "Listening", "ScaledDown"
-"""Two of :mod:`veil.placement.reasons`."""
+"""These two reasons repeat those of :mod:`veil.placement.reasons`."""
 
 API_VERSION = "veil.dev/v1alpha1"
 
 STOPPED = "veil.dev/stopped"
-"""This finalizer keeps an Instance's object until nothing of it runs, where its successor waits for that."""
+"""This finalizer keeps an Instance's object until nothing of it runs. It is set where the successor must wait for that."""
 
 ALL_AT_ONCE = Strategy(type=StrategyType.RECREATE)
 """The strategy of a group. Its coordinator places no replica before it is asked for all, so a rolling update would never end."""
@@ -36,25 +36,30 @@ PLAN_HEADER = "Veil-Plan-Only"
 def can_change_plan(before: Obj, after: Obj) -> bool:
     """False if a Workload or an Instance has changed only in parts of its status that no plan reads."""
     if after["kind"] == "Instance":
-        return _planned_with(before) != _planned_with(after)
-    return after["kind"] != "Workload" or _asked_in(before) != _asked_in(after)
+        return _instance_plan_inputs(before) != _instance_plan_inputs(after)
+    return after["kind"] != "Workload" or _workload_plan_inputs(before) != _workload_plan_inputs(after)
 
 
-def _planned_with(instance: Obj) -> tuple[object, Observed]:
-    """Restarts, and the phases before an Instance's end, start no step: they only choose which Instances one removes."""
-    one = replace(observed_of(instance), restarts=0)
-    return instance["metadata"].get("uid"), one if one.has_ended or one.phase == TERMINATING else replace(one, phase="")
+def _instance_plan_inputs(instance: Obj) -> tuple[object, Observed]:
+    """Returns the parts of an Instance whose change can start a step of the plan.
+
+    Restarts, and the phases before an Instance's end, are left out: they only decide which Instances a step removes.
+    """
+    observed = replace(observed_of(instance), restarts=0)
+    return instance["metadata"].get("uid"), observed if observed.has_ended or observed.phase == TERMINATING else replace(
+        observed, phase=""
+    )
 
 
-def _asked_in(workload: Obj) -> tuple[object, ...]:
+def _workload_plan_inputs(workload: Obj) -> tuple[object, ...]:
     """Returns all that :func:`desired_of` reads, unparsed: whatever a writer has put there, this raises nothing."""
     return workload["metadata"] | {"resourceVersion": ""}, workload.get("spec"), (workload.get("status") or {}).get(RECORD)
 
 
 def desired_of(workload: Obj) -> Desired:
-    """Returns what a Workload asks for; nothing at all once its deletion stops it.
+    """Returns what a Workload asks for. That is no replicas once its deletion stops it.
 
-    Its generation is that of the template, as the API annotates it; where nothing says so, the object's own, or else the first.
+    Its generation is that of the template, as the API annotates it. Without that annotation it is the object's own, or else 1.
     """
     metadata, spec = metadata_of(workload), workload.get("spec", {})
     generation = (metadata.get("annotations") or {}).get(TEMPLATE_GENERATION) or metadata.get("generation", 1)
@@ -82,20 +87,20 @@ def desired_of(workload: Obj) -> Desired:
 
 
 def seen(workload: Obj, instances: Iterable[Obj], now_s: float) -> tuple[Desired, list[Observed]]:
-    """Returns both sides of the plan. An Instance counts as ready once it has been so for ``minReadySeconds``."""
-    return desired_of(workload), [settled(workload, obj, now_s) for obj in instances]
+    """Returns the desired and the observed state. An Instance counts as ready once it has been ready for ``minReadySeconds``."""
+    return desired_of(workload), [settled(workload, instance, now_s) for instance in instances]
 
 
 def settled(workload: Obj, instance: Obj, now_s: float) -> Observed:
-    """Returns an Instance as the plan sees it: ready once it has been so for long enough."""
-    one = observed_of(instance)
-    return replace(one, ready=False) if one.ready and settles_s(workload, instance) > now_s else one
+    """Returns an Instance as the plan sees it: it counts as ready once it has been ready for ``minReadySeconds``."""
+    observed = observed_of(instance)
+    return replace(observed, ready=False) if observed.ready and settles_s(workload, instance) > now_s else observed
 
 
 def settles_s(workload: Obj, instance: Obj) -> float:
-    """Returns when a ready Instance will have been so for long enough; 0 for any other, and without ``minReadySeconds``."""
-    least_s = int((workload.get("spec") or {}).get("minReadySeconds", 0))
-    return _ready_since_s(instance) + least_s if least_s and observed_of(instance).ready else 0.0
+    """Returns when a ready Instance will have been ready for ``minReadySeconds``; 0 if it is not ready or that is not set."""
+    min_ready_s = int((workload.get("spec") or {}).get("minReadySeconds", 0))
+    return _ready_since_s(instance) + min_ready_s if min_ready_s and observed_of(instance).ready else 0.0
 
 
 def _ready_since_s(instance: Obj) -> float:
@@ -104,8 +109,8 @@ def _ready_since_s(instance: Obj) -> float:
     return datetime.fromisoformat(since).timestamp() if since else 0.0
 
 
-def _one_after_the_other(workload: Obj) -> bool:
-    """True if an old Instance may have to have stopped before its successor begins."""
+def _successor_must_wait(workload: Obj) -> bool:
+    """True if an old Instance must stop before its successor starts, or if the strategy is withheld and may say so."""
     spec = workload.get("spec", {})
     may_recreate = strategy_of(spec).type is StrategyType.RECREATE or "strategy" in withheld_from(workload)
     return bool(spec.get("ordered") or spec.get("together")) or may_recreate
@@ -134,7 +139,7 @@ def new_instance(workload: Obj, generation: int, replica: int) -> Obj:
     name = metadata["name"]
     owner = {"apiVersion": API_VERSION, "kind": "Workload", "name": name, "uid": metadata.get("uid", ""), "controller": True}
     alias = {"alias": public_name(workload)} if public_name(workload) != name else {}
-    marks = {SINGLE_POD: owner["uid"]} | ({ONCE: "true"} if is_once(workload) else {})
+    annotations = {SINGLE_POD: owner["uid"]} | ({ONCE: "true"} if is_once(workload) else {})
     return {
         "apiVersion": API_VERSION,
         "kind": "Instance",
@@ -143,8 +148,8 @@ def new_instance(workload: Obj, generation: int, replica: int) -> Obj:
             "namespace": metadata["namespace"],
             "labels": {**metadata.get("labels", {}), **instance_labels(name, generation, replica)},
             "ownerReferences": [owner],
-            **({"annotations": marks} if is_bare(workload.get("spec", {})) else {}),
-            **({"finalizers": [STOPPED]} if _one_after_the_other(workload) else {}),
+            **({"annotations": annotations} if is_bare(workload.get("spec", {})) else {}),
+            **({"finalizers": [STOPPED]} if _successor_must_wait(workload) else {}),
         },
         "spec": {"workload": name, "generation": generation, "replica": replica, **alias},
     }

@@ -1,7 +1,7 @@
 """Names and labels an Instance, and reads such a name.
 
-One name for one (workload, template generation, replica): two controllers that make the same decision make the same object,
-and the second one is told AlreadyExists instead of making a twin. Scaling leaves the template's generation, and so the names.
+Each (workload, template generation, replica) has exactly one name: two controllers that make the same decision make the same
+object, and the second one gets AlreadyExists instead of making a duplicate. Scaling changes neither the generation nor the names.
 """
 
 import re

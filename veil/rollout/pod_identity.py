@@ -1,7 +1,7 @@
 """Gives an Instance a new pod identity each time that its replica starts afresh, on the same node or another. Pure.
 
 A replica keeps its name and its Instance. Kubernetes' tools take a pod that is deleted, or that moves, for the end of one object
-and the beginning of another. Each home node finds out for itself, from what winners say, when that is.
+and the beginning of another. Each home node finds out for itself, from the reports of the replicas' nodes, when that happens.
 """
 
 from collections.abc import Mapping
@@ -10,10 +10,10 @@ from veil.types import Obj, rfc3339
 from veil.wire.placement.rounds import InstanceStatus
 
 BEGUN_ANEW = "veil.dev/begun-anew"
-"""This annotation says when an Instance began anew."""
+"""This annotation says when an Instance got its present pod identity."""
 
 ENDING_SINCE = "veil.dev/ending-since"
-"""This annotation says since when the old pod ends."""
+"""This annotation says since when the old pod is terminating."""
 
 DELETED = "veil.dev/pod-deleted"
 """This annotation says when a client deleted the finished pod."""
@@ -43,24 +43,24 @@ def metrics_name(instance: Obj) -> str:
 
 def ended(annotations: Mapping[str, str], now: str) -> dict[str, str | None]:
     """Returns the changes to the annotations when the old pod has ended here, at ``now``."""
-    known = annotations.get(RUNS_SINCE)
-    return {ENDING_SINCE: None, BEGUN_ANEW: now, **({RUNS_SINCE: known.rstrip(_COUNTED) + _COUNTED} if known else {})}
+    runs_since = annotations.get(RUNS_SINCE)
+    return {ENDING_SINCE: None, BEGUN_ANEW: now, **({RUNS_SINCE: runs_since.rstrip(_COUNTED) + _COUNTED} if runs_since else {})}
 
 
 def heard(annotations: Mapping[str, str], peer: str, status: InstanceStatus) -> dict[str, str | None]:
     """Returns the changes to the annotations when ``peer`` reports ``status`` of the Instance.
 
-    All of its containers run then, so that a later start without a restart is one of the whole.
+    Only a Running status counts. All containers run then, so a later start time without a restart means a new pod.
     """
     if status.phase != "Running" or not status.started_s or not peer or ONCE in annotations:
         return {}
-    now, known = f"{peer}.{status.started_s}", annotations.get(RUNS_SINCE, "")
-    where, _, since = known.rstrip(_COUNTED).partition(".")
-    is_same = where == peer and (status.restarts > 0 or since == str(status.started_s))
-    if known and is_same:
+    runs_since, recorded = f"{peer}.{status.started_s}", annotations.get(RUNS_SINCE, "")
+    recorded_peer, _, recorded_start = recorded.rstrip(_COUNTED).partition(".")
+    is_same = recorded_peer == peer and (status.restarts > 0 or recorded_start == str(status.started_s))
+    if recorded and is_same:
         return {}
-    is_counted = not known or known.endswith(_COUNTED)
-    return {RUNS_SINCE: now} | ({} if is_counted else {BEGUN_ANEW: rfc3339(status.started_s), ENDING_SINCE: None})
+    is_counted = not recorded or recorded.endswith(_COUNTED)
+    return {RUNS_SINCE: runs_since} | ({} if is_counted else {BEGUN_ANEW: rfc3339(status.started_s), ENDING_SINCE: None})
 
 
 def changed(annotations: Mapping[str, str], changes: Mapping[str, str | None]) -> dict[str, str]:

@@ -1,7 +1,7 @@
-"""Decides what a CronJob begins and what it forgets, given its schedule and its runs so far. Pure.
+"""Decides which run a CronJob starts and which runs it removes, given its schedule and its runs so far. Pure.
 
 One pass says what is to be done now; a run that is due stays due until one has begun for that time or a later one. So a run that
-had to wait, or was missed while no home node was alive, begins late, and of several that were missed only the last.
+had to wait, or was missed while no home node was alive, begins late, and of several missed runs only the last one begins.
 """
 
 from collections.abc import Collection
@@ -37,7 +37,7 @@ class Step(NamedTuple):
 
 
 def run_name(cronjob: str, due_s: int) -> str:
-    """Returns one name for one time, as Kubernetes does: two nodes that think it their turn begin one run."""
+    """Names a run by its due time, as Kubernetes does, so that two nodes that both start it create only one run."""
     return f"{cronjob}-{due_s // MINUTE_S}"
 
 
@@ -49,33 +49,33 @@ def next_run_name(cronjob: str, spec: Obj, due_s: int) -> str:
 
 def run_of(workload: Obj) -> Run:
     """Returns a Workload with a CronJob's label as the plan sees it."""
-    metadata, said = metadata_of(workload), workload.get("status") or {}
-    true = {one["type"] for one in said.get("conditions") or () if one["status"] == "True"}
+    metadata, workload_status = metadata_of(workload), workload.get("status") or {}
+    true_types = {condition["type"] for condition in workload_status.get("conditions") or () if condition["status"] == "True"}
     minutes = metadata["name"].rpartition("-")[2]
     due_s = int(minutes) * MINUTE_S if minutes.isascii() and minutes.isdigit() else 0
     return Run(
         name=metadata["name"],
         uid=metadata.get("uid", ""),
         due_s=due_s,
-        succeeded="Complete" in true,
-        failed="Failed" in true and not said.get("active"),
+        succeeded="Complete" in true_types,
+        failed="Failed" in true_types and not workload_status.get("active"),
     )
 
 
 def step(spec: Obj, runs: Collection[Run], *, since_s: float, now_s: float) -> Step:
-    """Returns the next step. What was due up to ``since_s`` has been seen to, or is left out."""
-    forgotten = [
+    """Returns the next step. What was due up to ``since_s`` has been handled already, or is skipped."""
+    expired = [
         *_over(spec.get("successfulJobsHistoryLimit", 3), [run for run in runs if run.succeeded]),
         *_over(spec.get("failedJobsHistoryLimit", 1), [run for run in runs if run.failed and not run.succeeded]),
     ]
     last_s = max([since_s, *(run.due_s for run in runs)])
     due_s = None if spec.get("suspend") else CronSchedule(spec["schedule"], spec.get("timeZone", "")).latest(last_s, now_s)
     if due_s is None or now_s - due_s > spec.get("startingDeadlineSeconds", float("inf")):
-        return Step(remove=tuple(forgotten))
+        return Step(remove=tuple(expired))
     active, policy = [run for run in runs if not run.has_ended], spec.get("concurrencyPolicy", "Allow")
     if active and policy == "Forbid":
-        return Step(remove=tuple(forgotten))
-    return Step(remove=(*forgotten, *(active if policy == "Replace" else ())), begin_s=due_s)
+        return Step(remove=tuple(expired))
+    return Step(remove=(*expired, *(active if policy == "Replace" else ())), begin_s=due_s)
 
 
 def _over(kept: int, runs: list[Run]) -> list[Run]:
@@ -84,16 +84,22 @@ def _over(kept: int, runs: list[Run]) -> list[Run]:
 
 
 def status(cronjob: Obj, runs: Collection[Obj]) -> Obj:
-    """Returns a CronJob's status: its own notes, and its runs as this node has them."""
-    known = dict(cronjob.get("status") or {})
-    seen = [(run_of(one), one) for one in runs]
-    times = [rfc3339(run.due_s) for run, _ in seen if run.due_s] + [known.get("lastScheduleTime", "")]
-    ends = [(one.get("status") or {}).get("ended", {}).get("at", "") for run, one in seen if run.succeeded]
-    ends.append(known.get("lastSuccessfulTime", ""))
-    found = {"lastScheduleTime": max(times), "lastSuccessfulTime": max(ends)}
+    """Returns a CronJob's status: what it has recorded, updated with the runs that this node knows."""
+    recorded = dict(cronjob.get("status") or {})
+    run_pairs = [(run_of(workload), workload) for workload in runs]
+    times = [rfc3339(run.due_s) for run, _ in run_pairs if run.due_s] + [recorded.get("lastScheduleTime", "")]
+    ends = [(workload.get("status") or {}).get("ended", {}).get("at", "") for run, workload in run_pairs if run.succeeded]
+    ends.append(recorded.get("lastSuccessfulTime", ""))
+    last_times = {"lastScheduleTime": max(times), "lastSuccessfulTime": max(ends)}
     active = [
-        {"apiVersion": "batch/v1", "kind": "Job", "namespace": one["metadata"]["namespace"], "name": run.name, "uid": run.uid}
-        for run, one in seen
+        {
+            "apiVersion": "batch/v1",
+            "kind": "Job",
+            "namespace": workload["metadata"]["namespace"],
+            "name": run.name,
+            "uid": run.uid,
+        }
+        for run, workload in run_pairs
         if not run.has_ended
     ]
-    return known | {name: at for name, at in found.items() if at} | {"active": active}
+    return recorded | {name: at for name, at in last_times.items() if at} | {"active": active}

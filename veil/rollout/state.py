@@ -1,4 +1,4 @@
-"""A rollout is planned from these values: what a Workload asks for, which Instances are there, and the step between them."""
+"""A rollout is planned from these values: what a Workload asks for, which Instances exist, and the step between them."""
 
 from dataclasses import dataclass, field
 
@@ -23,7 +23,7 @@ class Desired:
     parallelism: int | None = None
     """How many replicas of work that is to end run at a time; None for all."""
     ordered: bool = False
-    """True if its Instances are known by their number (:mod:`veil.rollout.ordered`)."""
+    """True if its Instances start and stop in the order of their numbers (:mod:`veil.rollout.ordered`)."""
     parallel: bool = False
     """True if ordered Instances begin and end at once. A new template still replaces one after the other."""
     partition: int = 0
@@ -55,9 +55,9 @@ class Observed:
     """True if another Instance on its node has a port that it publishes."""
     restarts: int = 0
     is_heard: bool = False
-    """False until its node or its coordinator has said how it fares."""
+    """False until its node or its coordinator has reported its status."""
     has_to_leave: bool = False
-    """True if it runs with a number that cannot be placed, on a node that wants to be rid of it."""
+    """True if it runs with a number that cannot be placed, on a node that it has to leave."""
 
     @property
     def is_placed(self) -> bool:

@@ -49,32 +49,42 @@ class _Verdict:
 
 
 def workload_status(workload: Obj, instances: list[Obj], now: str) -> dict[str, Any]:
-    """Returns the whole status of ``workload``. ``now`` (RFC 3339) dates the conditions that change, and says who has been ready
-    for ``minReadySeconds``; nothing else depends on it.
+    """Returns the whole status of ``workload``.
 
-    The generation that it observes is the Workload's own; which Instances are up to date is a matter of the template's.
+    ``now`` (RFC 3339) dates the conditions that change, and decides which Instances have been ready for ``minReadySeconds``.
+    Nothing else depends on it.
+
+    The generation that it observes is the Workload's own; which Instances are up to date depends on the template's.
     The same input with another ``now`` gives the same status as before, so that it may be recomputed at any time.
     """
     desired, generation = desired_of(workload), int(workload["metadata"]["generation"])
-    observed = [(one, observed_of(one)) for one in instances]
-    lasting = [(one, seen) for one, seen in observed if seen.phase != TERMINATING]
-    there = [seen.replica for _, seen in lasting if seen.generation == desired.generation]
-    numbers = range(desired.replicas) if desired.goes_by_number else counted(desired.replicas, there)
-    current = [one for one, seen in lasting if seen.generation == desired.generation and seen.replica in numbers]
-    old = [one for one, seen in observed if seen.generation != desired.generation]
-    updated, left = len(current), [one for one in old if desired.ordered and not is_outdated(desired, observed_of(one))]
-    current, old = current + [one for one in left if not _ending(one)], [one for one in old if one not in left]
-    waits = bool((workload.get("spec") or {}).get("minReadySeconds"))
-    now_s = datetime.fromisoformat(now).timestamp() if waits else 0.0
-    available = {seen.name for one, seen in observed if (settled(workload, one, now_s) if waits else seen).available}
+    observed = [(instance, observed_of(instance)) for instance in instances]
+    remaining = [(instance, state) for instance, state in observed if state.phase != TERMINATING]
+    present_numbers = [state.replica for _, state in remaining if state.generation == desired.generation]
+    numbers = range(desired.replicas) if desired.goes_by_number else counted(desired.replicas, present_numbers)
+    current = [instance for instance, state in remaining if state.generation == desired.generation and state.replica in numbers]
+    old = [instance for instance, state in observed if state.generation != desired.generation]
+    updated, kept_old = (
+        len(current),
+        [instance for instance in old if desired.ordered and not is_outdated(desired, observed_of(instance))],
+    )
+    current, old = (
+        current + [instance for instance in kept_old if not _ending(instance)],
+        [instance for instance in old if instance not in kept_old],
+    )
+    has_min_ready = bool((workload.get("spec") or {}).get("minReadySeconds"))
+    now_s = datetime.fromisoformat(now).timestamp() if has_min_ready else 0.0
+    available = {
+        state.name for instance, state in observed if (settled(workload, instance, now_s) if has_min_ready else state).available
+    }
 
-    def is_available(one: Obj) -> bool:
-        return one["metadata"]["name"] in available
+    def is_available(instance: Obj) -> bool:
+        return instance["metadata"]["name"] in available
 
     verdicts = {
-        "Placed": _placed(current, desired.replicas),
-        "Available": _available(instances, current, desired.replicas, is_available),
-        "Progressing": _progressing(workload, current, old, desired.replicas, is_available),
+        "Placed": _placed_verdict(current, desired.replicas),
+        "Available": _available_verdict(instances, current, desired.replicas, is_available),
+        "Progressing": _progressing_verdict(workload, current, old, desired.replicas, is_available),
     }
     if desired.paused and verdicts["Progressing"].reason == ROLLING_OUT:
         meanwhile = (
@@ -84,23 +94,23 @@ def workload_status(workload: Obj, instances: list[Obj], now: str) -> dict[str, 
     before = workload.get("status") or {}
     counts: dict[str, Any] = {}
     if desired.ends:
-        found = tally(workload, instances)
-        verdicts |= (_over(found) if desired.is_over and found.wanted else {}) | _of_work(found)
+        work = tally(workload, instances)
+        verdicts |= (_recorded_verdicts(work) if desired.is_over and work.wanted else {}) | _work_verdicts(work)
         if desired.every_node and not desired.is_over:  # only the home node knows whether a further node lacks a replica
             verdicts["Complete"] = replace(verdicts["Complete"], true=False, reason=NOT_ENDED)
-        counts = {"active": found.active, "succeeded": found.succeeded, "failed": found.failed}
-        if stopping := sum(seen.phase == TERMINATING or (desired.is_over and not seen.has_ended) for _, seen in observed):
+        counts = {"active": work.active, "succeeded": work.succeeded, "failed": work.failed}
+        if stopping := sum(state.phase == TERMINATING or (desired.is_over and not state.has_ended) for _, state in observed):
             counts["terminating"] = stopping
-    elif waits:
+    elif has_min_ready:
         counts = {"availableReplicas": sum(map(is_available, instances))}
     if (workload.get("spec") or {}).get("trial") and (answer := trial_answer(current, desired.replicas)) is not None:
         counts["trial"] = answer
-        verdicts["Placed"] = _of_trial(answer)
+        verdicts["Placed"] = _trial_verdict(answer)
     return {
         **{key: value for key, value in before.items() if key not in ("conditions", *_COUNTS)},
         "observedGeneration": generation,
-        "replicas": len(lasting),
-        "readyReplicas": sum(seen.ready for _, seen in lasting),
+        "replicas": len(remaining),
+        "readyReplicas": sum(state.ready for _, state in remaining),
         "updatedReplicas": updated,
         **counts,
         "conditions": _conditions(verdicts, before.get("conditions") or [], generation, now),
@@ -108,7 +118,7 @@ def workload_status(workload: Obj, instances: list[Obj], now: str) -> dict[str, 
 
 
 def withheld_status(workload: Obj, now: str) -> dict[str, Any]:
-    """Returns the status on a node that is not told how the replicas fare: no counts, and conditions that say so."""
+    """Returns the status on a node that does not receive the replicas' status: no counts, and conditions that say so."""
     verdict = _Verdict(
         None, WITHHELD, "its status is known only to the namespace's home nodes, and to nodes whose operator may view it"
     )
@@ -125,8 +135,8 @@ def _uncounted_status(workload: Obj, verdict: _Verdict, now: str) -> dict[str, A
     before, generation = workload.get("status") or {}, int(workload["metadata"]["generation"])
     verdicts, desired = dict.fromkeys(CONDITIONS, verdict), desired_of(workload)
     if desired.is_over:
-        found = tally(workload, [])
-        verdicts |= _over(found) | _of_work(found)
+        work = tally(workload, [])
+        verdicts |= _recorded_verdicts(work) | _work_verdicts(work)
     return {
         **{key: value for key, value in before.items() if key not in ("conditions", *_COUNTS)},
         "observedGeneration": generation,
@@ -144,18 +154,18 @@ def _ending(instance: Obj) -> bool:
     return observed_of(instance).phase == TERMINATING
 
 
-def _placed(current: list[Obj], replicas: int) -> _Verdict:
+def _placed_verdict(current: list[Obj], replicas: int) -> _Verdict:
     if replicas == 0:
         return _Verdict(True, SCALED_TO_ZERO, "no replica is asked for")
-    waiting = [one for one in current if not _is_placed(one)]
+    waiting = [instance for instance in current if not _is_placed(instance)]
     count = replicas - len(current) + len(waiting)
     if count == 0:
         return _Verdict(True, ALL_PLACED, f"all {replicas} replicas have a node")
-    reason, why = _worst(waiting, PLACING if current else INSTANCES_MISSING)
+    reason, why = _commonest_reason(waiting, PLACING if current else INSTANCES_MISSING)
     return _Verdict(False, reason, _sentence(f"{count} of {replicas} replicas have no node", why))
 
 
-def _of_trial(answer: Obj) -> _Verdict:
+def _trial_verdict(answer: Obj) -> _Verdict:
     if answer["reason"] == FITS:
         return _Verdict(False, FITS, "all replicas would have a node, and a trial places none")
     return _Verdict(False, answer["reason"], answer["message"])
@@ -166,54 +176,54 @@ def _is_placed(instance: Obj) -> bool:
     return bool(status.get("placement") or status.get("peer") or status.get("node"))
 
 
-def _available(instances: list[Obj], current: list[Obj], replicas: int, is_available: Callable[[Obj], bool]) -> _Verdict:
-    """Available counts whatever serves, old generations included: a rollout that keeps its promise never shows False."""
+def _available_verdict(instances: list[Obj], current: list[Obj], replicas: int, is_available: Callable[[Obj], bool]) -> _Verdict:
+    """Counts every Instance that serves, old generations included, so that a rollout without an outage never shows False."""
     serving = sum(map(is_available, instances))
-    if replicas and _succeeded(current) >= replicas:
+    if replicas and _count_succeeded(current) >= replicas:
         return _Verdict(True, ALL_SUCCEEDED, f"{replicas} replicas asked for, all have succeeded")
     if serving >= replicas:
         return _Verdict(True, ALL_AVAILABLE if replicas else SCALED_TO_ZERO, f"{replicas} replicas asked for, all available")
-    waiting = [one for one in current if not is_available(one)]
-    reason, why = _worst(waiting, STARTING if current else INSTANCES_MISSING)
+    waiting = [instance for instance in current if not is_available(instance)]
+    reason, why = _commonest_reason(waiting, STARTING if current else INSTANCES_MISSING)
     return _Verdict(False, reason, _sentence(f"{serving} of {replicas} replicas are available", why))
 
 
-def _of_work(found: WorkTally) -> dict[str, _Verdict]:
+def _work_verdicts(work: WorkTally) -> dict[str, _Verdict]:
     """Returns a Job's conditions for a workload that is to end: whether it is done, and whether it never will be."""
-    said = f"{found.succeeded} of {found.wanted} replicas have succeeded"
-    done = _done(found) if found.is_complete else NOT_ENDED
-    failed = _Verdict(True, found.reason, f"{said}, and {found.failed} failed permanently")
+    progress = f"{work.succeeded} of {work.wanted} replicas have succeeded"
+    reason = _completion_reason(work) if work.is_complete else NOT_ENDED
+    failed = _Verdict(True, work.reason, f"{progress}, and {work.failed} failed permanently")
     return {
-        "Complete": _Verdict(found.is_complete, done, said),
-        "Failed": failed if found.failed else _Verdict(False, done, said),
+        "Complete": _Verdict(work.is_complete, reason, progress),
+        "Failed": failed if work.failed else _Verdict(False, reason, progress),
     }
 
 
-def _done(found: WorkTally) -> str:
-    if found.succeeded < found.wanted:
+def _completion_reason(work: WorkTally) -> str:
+    if work.succeeded < work.wanted:
         return SUCCESS_POLICY
-    return ALL_SUCCEEDED if found.wanted else SCALED_TO_ZERO
+    return ALL_SUCCEEDED if work.wanted else SCALED_TO_ZERO
 
 
-def _over(found: WorkTally) -> dict[str, _Verdict]:
+def _recorded_verdicts(work: WorkTally) -> dict[str, _Verdict]:
     """Returns the conditions that the chain's record gives, whatever has become of the Instances."""
-    if not found.failed:
-        well = "all have succeeded" if found.succeeded >= found.wanted else "enough have succeeded"
-        return dict.fromkeys(CONDITIONS, _Verdict(True, _done(found), f"{found.wanted} replicas asked for, {well}"))
+    if not work.failed:
+        outcome = "all have succeeded" if work.succeeded >= work.wanted else "enough have succeeded"
+        return dict.fromkeys(CONDITIONS, _Verdict(True, _completion_reason(work), f"{work.wanted} replicas asked for, {outcome}"))
     failed = _Verdict(False, REPLICA_FAILED, "a replica has failed permanently")
     return {"Placed": _Verdict(True, REPLICA_FAILED, "nothing is left to be placed"), "Available": failed, "Progressing": failed}
 
 
-def _succeeded(current: list[Obj]) -> int:
-    return sum(observed_of(one).succeeded for one in current)
+def _count_succeeded(current: list[Obj]) -> int:
+    return sum(observed_of(instance).succeeded for instance in current)
 
 
-def _progressing(
+def _progressing_verdict(
     workload: Obj, current: list[Obj], old: list[Obj], replicas: int, is_available: Callable[[Obj], bool]
 ) -> _Verdict:
     generation = workload["metadata"]["generation"]
-    if failed := [one for one in current if observed_of(one).failed]:
-        return _Verdict(False, REPLICA_FAILED, _sentence("a replica has failed permanently", _worst(failed, "")[1]))
+    if failed := [instance for instance in current if observed_of(instance).failed]:
+        return _Verdict(False, REPLICA_FAILED, _sentence("a replica has failed permanently", _commonest_reason(failed, "")[1]))
     done = sum(map(is_available, current))
     if workload["metadata"].get("deletionTimestamp"):
         return _Verdict(True, REMOVING, "the workload is being deleted")
@@ -222,14 +232,14 @@ def _progressing(
     return _Verdict(True, ROLLING_OUT, f"{done} of {replicas} replicas of generation {generation} are available")
 
 
-def _worst(waiting: Iterable[Obj], default: str) -> tuple[str, str]:
-    """Returns the reason that most of ``waiting`` give, and its message. Ties go to the alphabet."""
-    told = [one.get("status") or {} for one in waiting]
-    counted = Counter(str(status["reason"]) for status in told if status.get("reason"))
-    if not counted:
+def _commonest_reason(waiting: Iterable[Obj], default: str) -> tuple[str, str]:
+    """Returns the reason that most of ``waiting`` give, and its message. A tie is decided alphabetically."""
+    statuses = [instance.get("status") or {} for instance in waiting]
+    reason_counts = Counter(str(status["reason"]) for status in statuses if status.get("reason"))
+    if not reason_counts:
         return default, ""
-    reason = min(counted, key=lambda name: (-counted[name], name))
-    messages = sorted(str(status["message"]) for status in told if status.get("reason") == reason and status.get("message"))
+    reason = min(reason_counts, key=lambda name: (-reason_counts[name], name))
+    messages = sorted(str(status["message"]) for status in statuses if status.get("reason") == reason and status.get("message"))
     return reason, messages[0] if messages else ""
 
 
@@ -238,8 +248,9 @@ def _sentence(fact: str, why: str) -> str:
 
 
 def _conditions(verdicts: dict[str, _Verdict], before: list[StatusCondition], generation: int, now: str) -> list[StatusCondition]:
-    written = [
-        new_condition(kind, one.true, one.reason, one.message, before=before, now=now) | {"observedGeneration": generation}
-        for kind, one in verdicts.items()
+    own_conditions = [
+        new_condition(kind, verdict.true, verdict.reason, verdict.message, before=before, now=now)
+        | {"observedGeneration": generation}
+        for kind, verdict in verdicts.items()
     ]
-    return written + [entry for entry in before if entry["type"] not in (*verdicts, *OF_WORK)]
+    return own_conditions + [entry for entry in before if entry["type"] not in (*verdicts, *OF_WORK)]

@@ -34,11 +34,11 @@ class Strategy:
 
 def strategy_of(spec: dict[str, Any]) -> Strategy:
     """Returns the strategy of a validated Workload ``spec``; what is absent has its default."""
-    given = spec.get("strategy") or {}
+    section = spec.get("strategy") or {}
     replicas = int(spec.get("replicas", 1))
-    kind = StrategyType(given.get("type", StrategyType.ROLLING_UPDATE))
-    unavailable = figure_of(given.get("maxUnavailable", 0), replicas, round_up=False)
-    surge = figure_of(given.get("maxSurge", f"{DEFAULT_SURGE_PERCENT}%"), replicas, round_up=True)
+    kind = StrategyType(section.get("type", StrategyType.ROLLING_UPDATE))
+    unavailable = figure_of(section.get("maxUnavailable", 0), replicas, round_up=False)
+    surge = figure_of(section.get("maxSurge", f"{DEFAULT_SURGE_PERCENT}%"), replicas, round_up=True)
     if surge == unavailable == 0:
         unavailable = 1  # percentages may round to 0; Kubernetes moves on with one unavailable, too
     return Strategy(type=kind, max_surge=surge, max_unavailable=unavailable)

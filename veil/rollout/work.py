@@ -1,6 +1,6 @@
 """Counts the replicas of work that is to end, as for a Kubernetes Job: what is done, and whether anything is left to do.
 
-Once the chain has it that the work has ended, that counts, and not what is still heard of Instances: their nodes may have left.
+Once the chain records that the work has ended, that record counts instead of the Instances' reports: their nodes may have left.
 """
 
 from collections import Counter
@@ -38,20 +38,22 @@ class WorkTally(NamedTuple):
 def tally(workload: Obj, instances: list[Obj]) -> WorkTally:
     """Returns the tally over all ``instances`` of ``workload``. A deletion completes no work."""
     desired, record = desired_of({**workload, "metadata": {**workload["metadata"], "deletionTimestamp": None}}), ended(workload)
-    seen = [(observed_of(one), one.get("status") or {}) for one in instances]
+    reports = [(observed_of(instance), instance.get("status") or {}) for instance in instances]
     # a finished Job that was changed has the Instances of an earlier generation
-    generation = max((one.generation for one, _ in seen), default=0) if desired.is_over else desired.generation
-    current = [(one, status) for one, status in seen if one.generation == generation and one.replica < desired.replicas]
-    succeeded = sum(one.succeeded for one, _ in current)
+    generation = max((state.generation for state, _ in reports), default=0) if desired.is_over else desired.generation
+    current = [
+        (state, status) for state, status in reports if state.generation == generation and state.replica < desired.replicas
+    ]
+    succeeded = sum(state.succeeded for state, _ in current)
     policy = ((workload.get("spec") or {}).get("template") or {}).get("successPolicy")
-    reasons = Counter(str(status.get("reason") or REPLICA_FAILED) for one, status in current if one.failed)
+    reasons = Counter(str(status.get("reason") or REPLICA_FAILED) for state, status in current if state.failed)
     if desired.is_over and record is not None:
         if record.reason == ALL_SUCCEEDED:
             return WorkTally(desired.replicas, 0, succeeded if policy else desired.replicas, 0, is_enough=bool(policy))
         return WorkTally(desired.replicas, 0, min(succeeded, desired.replicas - 1), max(1, reasons.total()), record.reason)
-    active = sum(not one.has_ended and one.phase != TERMINATING for one, _ in current)
+    active = sum(not state.has_ended and state.phase != TERMINATING for state, _ in current)
     reason = min(reasons, key=lambda name: (-reasons[name], name)) if reasons else ""
-    is_enough = is_met(policy, [one.replica for one, _ in current if one.succeeded])
+    is_enough = is_met(policy, [state.replica for state, _ in current if state.succeeded])
     return WorkTally(desired.replicas, active, succeeded, reasons.total(), reason, is_enough)
 
 
@@ -60,13 +62,13 @@ def result(workload: Obj, instances: list[Obj]) -> str:
 
     A Job ends with its first failed replica, and the record then stops the others.
     """
-    desired, found = desired_of(workload), tally(workload, instances)
+    desired, work = desired_of(workload), tally(workload, instances)
     if not desired.ends or not desired.replicas:
         return ""
-    if found.is_enough:
-        return ALL_SUCCEEDED  # nodes of earlier releases know no other word for a good end
-    if found.active and not is_job(workload["spec"]):
+    if work.is_enough:
+        return ALL_SUCCEEDED  # nodes of earlier releases know no other reason for a success
+    if work.active and not is_job(workload["spec"]):
         return ""
-    if found.failed and (desired.parallelism is not None or found.failed + found.succeeded >= found.wanted):
-        return found.reason
-    return ALL_SUCCEEDED if found.is_complete else ""
+    if work.failed and (desired.parallelism is not None or work.failed + work.succeeded >= work.wanted):
+        return work.reason
+    return ALL_SUCCEEDED if work.is_complete else ""
