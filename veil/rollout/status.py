@@ -95,7 +95,7 @@ def workload_status(workload: Obj, instances: list[Obj], now: str) -> dict[str, 
     counts: dict[str, Any] = {}
     if desired.ends:
         work = tally(workload, instances)
-        verdicts |= (_recorded_verdicts(work) if desired.is_over and work.wanted else {}) | _work_verdicts(work)
+        verdicts |= (_over(work) if desired.is_over and work.wanted else {}) | _work_verdicts(work)
         if desired.every_node and not desired.is_over:  # only the home node knows whether a further node lacks a replica
             verdicts["Complete"] = replace(verdicts["Complete"], true=False, reason=NOT_ENDED)
         counts = {"active": work.active, "succeeded": work.succeeded, "failed": work.failed}
@@ -136,7 +136,7 @@ def _uncounted_status(workload: Obj, verdict: _Verdict, now: str) -> dict[str, A
     verdicts, desired = dict.fromkeys(CONDITIONS, verdict), desired_of(workload)
     if desired.is_over:
         work = tally(workload, [])
-        verdicts |= _recorded_verdicts(work) | _work_verdicts(work)
+        verdicts |= _over(work) | _work_verdicts(work)
     return {
         **{key: value for key, value in before.items() if key not in ("conditions", *_COUNTS)},
         "observedGeneration": generation,
@@ -191,7 +191,7 @@ def _available_verdict(instances: list[Obj], current: list[Obj], replicas: int, 
 def _work_verdicts(work: WorkTally) -> dict[str, _Verdict]:
     """Returns a Job's conditions for a workload that is to end: whether it is done, and whether it never will be."""
     progress = f"{work.succeeded} of {work.wanted} replicas have succeeded"
-    reason = _completion_reason(work) if work.is_complete else NOT_ENDED
+    reason = _done(work) if work.is_complete else NOT_ENDED
     failed = _Verdict(True, work.reason, f"{progress}, and {work.failed} failed permanently")
     return {
         "Complete": _Verdict(work.is_complete, reason, progress),
@@ -199,17 +199,17 @@ def _work_verdicts(work: WorkTally) -> dict[str, _Verdict]:
     }
 
 
-def _completion_reason(work: WorkTally) -> str:
+def _done(work: WorkTally) -> str:
     if work.succeeded < work.wanted:
         return SUCCESS_POLICY
     return ALL_SUCCEEDED if work.wanted else SCALED_TO_ZERO
 
 
-def _recorded_verdicts(work: WorkTally) -> dict[str, _Verdict]:
+def _over(work: WorkTally) -> dict[str, _Verdict]:
     """Returns the conditions that the chain's record gives, whatever has become of the Instances."""
     if not work.failed:
         outcome = "all have succeeded" if work.succeeded >= work.wanted else "enough have succeeded"
-        return dict.fromkeys(CONDITIONS, _Verdict(True, _completion_reason(work), f"{work.wanted} replicas asked for, {outcome}"))
+        return dict.fromkeys(CONDITIONS, _Verdict(True, _done(work), f"{work.wanted} replicas asked for, {outcome}"))
     failed = _Verdict(False, REPLICA_FAILED, "a replica has failed permanently")
     return {"Placed": _Verdict(True, REPLICA_FAILED, "nothing is left to be placed"), "Available": failed, "Progressing": failed}
 
