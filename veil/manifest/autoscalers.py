@@ -1,4 +1,4 @@
-"""Says what a HorizontalPodAutoscaler must keep to beyond its schema, and which workload it scales. Pure.
+"""Checks the rules of a HorizontalPodAutoscaler that its schema cannot express, and says which workload it scales. Pure.
 
 Metrics that Veil cannot measure are accepted with a warning: charts add an autoscaler as soon as the API serves the kind, and
 such a chart has to stay installable.
@@ -23,13 +23,13 @@ FIELDS = {
     "Object": "object",
     "External": "external",
 }
-"""The field that describes a metric, by its type."""
+"""Maps each type of metric to the field that describes it."""
 
 MEASURED = ("Resource", "ContainerResource")
 PARSERS = {"cpu": parse_cpu, "memory": parse_bytes}
 
 TOLERANCE = "0.1"
-"""Kubernetes' default: use within this share of its target changes nothing."""
+"""Usage within this share of its target causes no scaling. It is Kubernetes' default."""
 
 _TARGET_FIELDS = {"Utilization": "averageUtilization", "AverageValue": "averageValue"}
 
@@ -66,7 +66,7 @@ def scales(autoscaler: Obj, workload: Obj) -> bool:
 
 def scaling(autoscalers: Iterable[Obj], workload: Obj) -> list[str]:
     """Returns the names of those of a namespace's ``autoscalers`` that scale ``workload``."""
-    return [one["metadata"]["name"] for one in autoscalers if scales(one, workload)]
+    return [autoscaler["metadata"]["name"] for autoscaler in autoscalers if scales(autoscaler, workload)]
 
 
 def broken(autoscaler: Obj) -> Iterator[tuple[Path, str]]:

@@ -54,53 +54,57 @@ class BackupRule(Struct, frozen=True, kw_only=True, rename="camel"):
 def backup_rules(obj: Obj) -> dict[str, BackupRule]:
     """Returns the rules of a stored object: a claim's under the empty name, a StatefulSet's under their volumes' names."""
     if obj["kind"] == CLAIM:
-        described = {"": obj["metadata"]}
+        metadata_by_name = {"": obj["metadata"]}
     elif obj["kind"] == "Workload":
         claims = statefulsets.OWNER.kept_of(obj).get(statefulsets.TEMPLATES)
-        found = [one.get("metadata") for one in claims if isinstance(one, dict)] if isinstance(claims, list) else []
-        described = {str(one["name"]): one for one in found if isinstance(one, dict) and one.get("name")}
+        claim_metadata = (
+            [claim.get("metadata") for claim in claims if isinstance(claim, dict)] if isinstance(claims, list) else []
+        )
+        metadata_by_name = {
+            str(entry["name"]): entry for entry in claim_metadata if isinstance(entry, dict) and entry.get("name")
+        }
     else:
         return {}
-    rules = {name: _rule(metadata.get("annotations")) for name, metadata in described.items()}
+    rules = {name: _rule(metadata.get("annotations")) for name, metadata in metadata_by_name.items()}
     return {name: rule for name, rule in rules.items() if rule is not None}
 
 
 def _rule(annotations: object) -> BackupRule | None:
-    given = annotations if isinstance(annotations, dict) else {}
-    said = {str(name): str(value) for name, value in given.items() if str(name).startswith(EVERY)}
-    if not said:
+    mapping = annotations if isinstance(annotations, dict) else {}
+    settings = {str(name): str(value) for name, value in mapping.items() if str(name).startswith(EVERY)}
+    if not settings:
         return None
     try:
-        return _read(said)
+        return _read(settings)
     except ValueError as error:
-        return BackupRule(secret=said.get(SECRET) or DEFAULT_SECRET, problem=str(error))
+        return BackupRule(secret=settings.get(SECRET) or DEFAULT_SECRET, problem=str(error))
 
 
-def _read(said: Mapping[str, str]) -> BackupRule:
-    """Raises ValueError, with a sentence for the user."""
-    if unknown := sorted(said.keys() - ANNOTATIONS):
+def _read(settings: Mapping[str, str]) -> BackupRule:
+    """Returns the rule that a claim's backup annotations ask for. Raises ValueError, with a sentence for the user."""
+    if unknown := sorted(settings.keys() - ANNOTATIONS):
         raise ValueError(f"{unknown[0]} is unknown: there are {', '.join(ANNOTATIONS)}")
-    if said.get(EVERY) not in PERIODS_S:
+    if settings.get(EVERY) not in PERIODS_S:
         raise ValueError(f"{EVERY} must be hourly, daily or weekly")
     return BackupRule(
-        every=said[EVERY],
-        keep=_number(said, KEEP, KEEP_DEFAULT, KEEP_MAX),
-        secret=said.get(SECRET) or DEFAULT_SECRET,
-        hook=_command(said.get(HOOK, "").strip()),
-        hook_container=said.get(HOOK_CONTAINER, ""),
-        hook_timeout_s=_number(said, HOOK_TIMEOUT, HOOK_TIMEOUT_DEFAULT_S, HOOK_TIMEOUT_MAX_S),
+        every=settings[EVERY],
+        keep=_number(settings, KEEP, KEEP_DEFAULT, KEEP_MAX),
+        secret=settings.get(SECRET) or DEFAULT_SECRET,
+        hook=_command(settings.get(HOOK, "").strip()),
+        hook_container=settings.get(HOOK_CONTAINER, ""),
+        hook_timeout_s=_number(settings, HOOK_TIMEOUT, HOOK_TIMEOUT_DEFAULT_S, HOOK_TIMEOUT_MAX_S),
     )
 
 
-def _number(said: Mapping[str, str], name: str, default: int, most: int) -> int:
-    text = said.get(name, str(default))
-    if not (text.isascii() and text.isdigit() and len(text) < 10 and 1 <= int(text) <= most):
-        raise ValueError(f"{name} must be a number from 1 to {most}")
+def _number(settings: Mapping[str, str], name: str, default: int, maximum: int) -> int:
+    text = settings.get(name, str(default))
+    if not (text.isascii() and text.isdigit() and len(text) < 10 and 1 <= int(text) <= maximum):
+        raise ValueError(f"{name} must be a number from 1 to {maximum}")
     return int(text)
 
 
 def _command(text: str) -> tuple[str, ...]:
-    """A JSON list is a program with its arguments; other text is for the container's shell."""
+    """Parses a hook. A JSON list is a program with its arguments; other text runs in the container's shell."""
     if len(text) > HOOK_MAX_CHARS:
         raise ValueError(f"{HOOK} is longer than HOOK_MAX_CHARS={HOOK_MAX_CHARS}: put a script into the image")
     if not text.removeprefix("[").lstrip().startswith('"') or not text.startswith("["):

@@ -14,7 +14,7 @@ from veil.types import LABEL_WORKLOAD, Obj, metadata_of
 from veil.wire.claims import ClaimAddress, address_at, claim_name
 
 STARTS_EMPTY = "veil.dev/starts-empty"
-"""With this label set to "true", a new claim does not wait while a node holds the data of a deleted one of its name.
+"""With this label set to "true", a new claim does not wait while a node holds the data of a deleted claim of that name.
 
 `veil discard` sets it to the claim's uid instead, so that an export of that claim does not discard the data of its successors.
 """
@@ -26,7 +26,7 @@ PROTECTION = "kubernetes.io/pvc-protection"
 def own_volumes(workload: Obj) -> dict[str, str | float]:
     """Returns the sizes of the claims that each replica has for itself, by volume."""
     volumes = ((workload.get("spec") or {}).get("template") or {}).get("volumes") or ()
-    return {one["name"]: one["claim"]["size"] for one in volumes if "claim" in one}
+    return {volume["name"]: volume["claim"]["size"] for volume in volumes if "claim" in volume}
 
 
 def require_readable(obj: Obj) -> None:
@@ -53,17 +53,28 @@ def own_address(workload: Obj, volume: str, replica: int) -> ClaimAddress:
 
 
 def as_own(workload: Obj, claim: str) -> ClaimAddress | None:
-    """Returns the volume and replica of a stored workload whose own claim has that name, be that replica wanted or not."""
-    return next((one for one in _readings(workload, claim) if one.volume and one.owner == workload["metadata"]["name"]), None)
+    """Returns the address of the stored workload's own claim of that name, even if its replica is not wanted; or None."""
+    return next(
+        (
+            address
+            for address in _possible_addresses(workload, claim)
+            if address.volume and address.owner == workload["metadata"]["name"]
+        ),
+        None,
+    )
 
 
 def claims_in(workload: Obj, claims: Iterable[Obj]) -> list[Obj]:
     """Returns those of the namespace's ``claims`` that replicas of the workload have."""
-    named = claims_of(workload, 0) if workload.get("metadata") else []
-    return [one for one in claims if named and (one["metadata"]["name"] in named or as_own(workload, one["metadata"]["name"]))]
+    claim_names = claims_of(workload, 0) if workload.get("metadata") else []
+    return [
+        claim
+        for claim in claims
+        if claim_names and (claim["metadata"]["name"] in claim_names or as_own(workload, claim["metadata"]["name"]))
+    ]
 
 
-def _readings(workload: Obj, claim: str) -> Iterator[ClaimAddress]:
+def _possible_addresses(workload: Obj, claim: str) -> Iterator[ClaimAddress]:
     for volume in own_volumes(workload):
         if claim.startswith(f"{volume}-"):
             yield address_at(workload["metadata"]["namespace"], claim, (_uid(workload), len(volume)))
@@ -76,7 +87,7 @@ def address_of(claim: Obj) -> ClaimAddress:
 
 
 def place_of_claim(claim: Obj) -> str:
-    """Returns where a claim's data is; empty for nowhere yet."""
+    """Returns where a claim's data is; empty if it has no place yet."""
     return next(iter(places_of(claim)), "")
 
 
@@ -86,14 +97,14 @@ def is_made(claim: Obj) -> bool:
 
 
 def is_terminating(claim: Obj) -> bool:
-    """True if the claim was deleted, and waits for its programs."""
+    """True if the claim was deleted, and waits for the programs that use it to stop."""
     return bool(claim["metadata"].get("deletionTimestamp"))
 
 
 def terminating(claim: Obj, now: str) -> Obj:
-    """Returns a deleted claim as it is shown while programs use it, since ``now`` unless it says when."""
-    marks = {"deletionTimestamp": now, "deletionGracePeriodSeconds": 0}
-    return {**claim, "metadata": marks | claim["metadata"] | {"finalizers": [PROTECTION]}}
+    """Returns a deleted claim as it is shown while programs use it. Its deletion time is ``now``, unless it has one."""
+    deletion_fields = {"deletionTimestamp": now, "deletionGracePeriodSeconds": 0}
+    return {**claim, "metadata": deletion_fields | claim["metadata"] | {"finalizers": [PROTECTION]}}
 
 
 def starts_empty(claim: Obj) -> bool:

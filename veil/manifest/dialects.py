@@ -19,30 +19,32 @@ _NUMBER = re.compile(r"[-+]?(?:0[0-9_]+|0b[01_]+|[0-9][0-9_]*_[0-9_]*)\Z", re.AS
 
 
 def read_otherwise(text: str | bytes, file: str) -> Iterator[str]:
-    """Yields a sentence for each such value of a manifest that can be read. Numbers may be secrets, and are not repeated.
+    """Yields a sentence for each value of a valid manifest that kubectl reads differently.
+
+    It does not repeat numbers, which may be secrets.
 
     Where the field is a number, or true or false, both read the same (:mod:`veil.manifest.typed_fields`).
     """
-    alike: set[tuple[int, str]] | None = None
+    read_alike: set[tuple[int, str]] | None = None
     for event in yaml.parse(text, Loader=LOADER):
         if not isinstance(event, ScalarEvent) or event.style or event.tag:
             continue
         if event.value not in WORDS and not _NUMBER.match(event.value):
             continue
         line = event.start_mark.line + 1 if event.start_mark else 0
-        alike = set(_typed_by_field(text)) if alike is None else alike
-        if (line, event.value) in alike:
+        read_alike = set(_typed_by_field(text)) if read_alike is None else read_alike
+        if (line, event.value) in read_alike:
             continue
         if event.value in WORDS:
-            meant = json.dumps(WORDS[event.value])
-            yield f"{file}:{line}: {event.value} is text here, and {meant} for kubectl: put it in quotes"
+            kubectl_value = json.dumps(WORDS[event.value])
+            yield f"{file}:{line}: {event.value} is text here, and {kubectl_value} for kubectl: put it in quotes"
         else:
             why = "a number that begins with 0, or has _ in it, is text here and another number for kubectl"
             yield f"{file}:{line}: {why}: quote it"
 
 
 def _typed_by_field(text: str | bytes) -> Iterator[tuple[int, str]]:
-    """Yields the line and text of each value that is no text."""
+    """Yields the line and text of each value that its field reads as a number or a boolean."""
     for located in documents(text, limits=GIVEN_FILE):
         for path, typed in located.typed.items():
             if not isinstance(_at(located.value, path), str):
@@ -50,9 +52,9 @@ def _typed_by_field(text: str | bytes) -> Iterator[tuple[int, str]]:
 
 
 def _at(value: Any, path: Path) -> Any:
-    """Returns the value at ``path``, or text where nothing is; what a merge key brings is in the mapping that has it.
+    """Returns the value at ``path``, or an empty text if there is none.
 
-    Text where nothing is.
+    It skips a merge key, whose entries are in the mapping that has it.
     """
     for step in path:
         if isinstance(value, list) and isinstance(step, int):

@@ -1,6 +1,6 @@
 """Says what nodes of an earlier release do not know of a Workload, and which nodes those are. Pure.
 
-They take part in placement as all others do: whom a round asks follows from the chain alone, where no node's version stands.
+They take part in placement as all others do: the chain alone decides which nodes a round asks, and it has no node's version.
 """
 
 from collections.abc import Iterable, Iterator
@@ -13,7 +13,7 @@ _WITHOUT = {
     "ordered": "replace its replicas without an order",
     "parallelism": "start all of its replicas at once, without their numbers, and again when their node leaves",
 }
-"""The fields of a spec that nodes of an earlier release do not know, and what those nodes do instead."""
+"""Maps each field of a spec that nodes of an earlier release do not know to what those nodes do instead."""
 
 
 def misread(spec: Obj) -> Iterator[str]:
@@ -24,20 +24,22 @@ def misread(spec: Obj) -> Iterator[str]:
 
 
 def earlier(nodes: Iterable[Obj]) -> list[str]:
-    """Returns the names of members that are there and report no version: only the first release reports none."""
-    found = []
+    """Returns the names of reachable, active members that report no version: only the first release reports none."""
+    names = []
     for node in nodes:
         status = node.get("status") or {}
-        reached = any(one["type"] == "Reachable" and one["status"] == "True" for one in status.get("conditions") or ())
-        if reached and status.get("phase") == "Active" and not status.get("version"):
-            found.append(str(node["metadata"]["name"]))
-    return sorted(found)
+        is_reachable = any(
+            condition["type"] == "Reachable" and condition["status"] == "True" for condition in status.get("conditions") or ()
+        )
+        if is_reachable and status.get("phase") == "Active" and not status.get("version"):
+            names.append(str(node["metadata"]["name"]))
+    return sorted(names)
 
 
 def warning(spec: Obj, nodes: Iterable[Obj]) -> str:
     """Returns a warning for a Workload that some of ``nodes`` would misread; empty otherwise."""
-    wrong, names = list(misread(spec)), earlier(nodes)
-    if not wrong or not names:
+    mistakes, names = list(misread(spec)), earlier(nodes)
+    if not mistakes or not names:
         return ""
-    shown = ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
-    return f"{shown} run an earlier release, whose nodes {'; '.join(wrong)}: update or cordon them first"
+    name_list = ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
+    return f"{name_list} run an earlier release, whose nodes {'; '.join(mistakes)}: update or cordon them first"

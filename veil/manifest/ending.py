@@ -1,7 +1,7 @@
 """Says which workloads run to completion, as a Kubernetes Job does, and what is kept of their outcome.
 
-The record is in the workload's public part on the chain. Without it no node would know after the node that did the work has left,
-and the next coordinator would have it done again.
+The record is in the workload's public part on the chain. Without it the outcome would be lost once the node that did the work has
+left, and the next coordinator would have it done again.
 """
 
 from datetime import datetime
@@ -11,7 +11,7 @@ from veil.manifest.job_policies import forgives_nodes, rules_of
 from veil.types import Obj, rfc3339
 
 RECORD = "ended"
-"""The field of a Workload's status that has the record."""
+"""This field of a Workload's status has the record."""
 
 
 class WorkOutcome(NamedTuple):
@@ -39,7 +39,7 @@ def ends(template: Obj) -> bool:
 def is_to_end(spec: Obj) -> bool:
     """True if a Workload's instances are to end by themselves.
 
-    Where this node cannot read the template, a Job's parallelism tells.
+    Where this node cannot read the template, a ``parallelism`` in the spec shows that it is a Job.
     """
     return ends(spec["template"]) if spec.get("template") else "parallelism" in spec
 

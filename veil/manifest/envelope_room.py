@@ -33,7 +33,7 @@ _WIDEST_PLACE = "f" * PLACE_CHARS
 def require_room(obj: Obj, *, extensible: bool) -> None:
     """Raises LimitExceeded unless every later envelope of ``obj`` fits. ``extensible``: see :mod:`veil.wire.forms`.
 
-    Wishes (:mod:`veil.manifest.kubernetes.wishes`) need no room: they are set aside where there is none.
+    Preferred placement rules (:mod:`veil.manifest.kubernetes.wishes`) need no room: they are left out if they do not fit.
     """
     write_envelope(_widest(without_wishes(obj)[0]), Annex(object_id=bytes(32)), extensible=extensible)
 
@@ -41,8 +41,8 @@ def require_room(obj: Obj, *, extensible: bool) -> None:
 def rules_gained(obj: Obj, live: Obj | None) -> list[str]:
     """Returns the names of the rules (:mod:`veil.manifest.placement`) that ``obj``, or its runs, have and ``live`` has not."""
     after, before = _workload_in(obj), _workload_in(live) if live and live.get("spec") else None
-    known = rules_in(before["spec"]) if before else []
-    return [name for name in rules_in(after["spec"]) if name not in known] if after else []
+    live_rules = rules_in(before["spec"]) if before else []
+    return [name for name in rules_in(after["spec"]) if name not in live_rules] if after else []
 
 
 def require_room_for_rules(obj: Obj) -> None:

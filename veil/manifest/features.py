@@ -1,4 +1,4 @@
-"""Finds what a template relies on that a machine does and a Kubernetes cluster may be unable to do. Pure.
+"""Finds the features of a template that any machine supports, but a Kubernetes member may not. Pure.
 
 The answer is sealed among the replica's needs, so that such a member declines the offer instead of failing the replica. A
 template may be as its author wrote it, or have the objects that it names in their places.
@@ -15,10 +15,10 @@ from veil.manifest.sidecars import lasting
 from veil.wire.needs import Feature
 
 EXIT_RULES_MAX = 19
-"""A Job takes 20 rules, and one of them is about drains."""
+"""Kubernetes accepts 20 rules in a Job, and one of them is about drains."""
 
 SEARCHES_MAX, SEARCHES_MAX_CHARS = 24, 1024
-"""A pod takes 32 search domains with 2048 characters together. The rest is for those of its node."""
+"""Kubernetes accepts for a pod 32 search domains with 2048 characters together. The rest is for those of its node."""
 
 RESERVED_NAME = "veil-gate"
 """A cluster adds a container of this name to pods."""
@@ -39,21 +39,23 @@ def features_of(template: _Part) -> tuple[str, ...]:
     applies = {
         Feature.CLAIMS: any("claim" in volume or "persistentVolumeClaim" in volume for volume in volumes),
         Feature.IMAGE_FILES: any((volume.get("claim") or {}).get("imageFiles") for volume in volumes),
-        Feature.NO_PULL: any(one.get("imagePullPolicy") == "Never" and registry_of(str(one["image"])) for one in containers),
+        Feature.NO_PULL: any(
+            container.get("imagePullPolicy") == "Never" and registry_of(str(container["image"])) for container in containers
+        ),
         Feature.LOOPBACK_CALLS: _has_loopback_only(template) and any(map(_connects, _handlers(template))),
         Feature.SERVER_DEADLINE: not ends(dict(template)) and bool(template.get("activeDeadlineSeconds")),
         Feature.COUNTED_RESTARTS: _counts_restarts_among_several(template),
         Feature.MANY_FAILURE_RULES: len(exit_rules_of(template)) > EXIT_RULES_MAX,
         Feature.LONG_START_SLEEP: _longest_start_sleep_s(template)
         > template.get("terminationGracePeriodSeconds", _GRACE_DEFAULT_S),
-        Feature.LOOSE_NAMES: _has_loose_names(template) or any(one["name"] == RESERVED_NAME for one in containers),
+        Feature.LOOSE_NAMES: _has_loose_names(template) or any(container["name"] == RESERVED_NAME for container in containers),
         Feature.UPLINK: "uplink" in template,
         Feature.ONCE: bool(template.get("once")),
         Feature.SHARED_PROCESSES: bool(template.get("shareProcessNamespace")),
         Feature.TASK_SLOTS: POOL in template,
         Feature.LONG_SEARCH_LIST: len(searches) > SEARCHES_MAX or len(" ".join(searches)) > SEARCHES_MAX_CHARS,
     }
-    return tuple(sorted(feature.value for feature, does in applies.items() if does))
+    return tuple(sorted(feature.value for feature, is_used in applies.items() if is_used))
 
 
 def registry_of(image: str) -> str:
@@ -69,14 +71,16 @@ def exit_rules_of(template: _Part) -> list[Rule]:
 
     A sidecar is stopped when the work has ended, and its exit code says nothing about that work.
     """
-    everything = [str(one["name"]) for one in (*template.get("containers", ()), *(template.get("initContainers") or ()))]
-    sidecars = {str(one["name"]) for one in lasting(template)[len(template.get("containers", ())) :]}
-    workers = [name for name in everything if name not in sidecars]
-    found: list[Rule] = []
+    all_names = [
+        str(container["name"]) for container in (*template.get("containers", ()), *(template.get("initContainers") or ()))
+    ]
+    sidecars = {str(container["name"]) for container in lasting(template)[len(template.get("containers", ())) :]}
+    workers = [name for name in all_names if name not in sidecars]
+    exit_rules: list[Rule] = []
     for rule in (rule for rule in rules_of(template) if rule.codes):
-        meant = [name for name in workers if rule.container in ("", name)]
-        found += [rule._replace(container=name) for name in meant] if sidecars or rule.container else [rule]
-    return found
+        matching = [name for name in workers if rule.container in ("", name)]
+        exit_rules += [rule._replace(container=name) for name in matching] if sidecars or rule.container else [rule]
+    return exit_rules
 
 
 def _counts_restarts_among_several(template: _Part) -> bool:
@@ -109,7 +113,9 @@ def _longest_start_sleep_s(template: _Part) -> int:
 def _has_loose_names(template: _Part) -> bool:
     hosts = [name for alias in template.get("hostAliases") or () for name in alias["hostnames"]]
     hosts += (template.get("dnsConfig") or {}).get("searches") or ()
-    headers = [one["name"] for handler in _handlers(template) for one in (handler.get("httpGet") or {}).get("httpHeaders") or ()]
+    headers = [
+        header["name"] for handler in _handlers(template) for header in (handler.get("httpGet") or {}).get("httpHeaders") or ()
+    ]
     is_strict = all(map(_HOST.fullmatch, hosts)) and all(map(_HEADER.fullmatch, headers))
     return not is_strict or any(path.startswith("..") for path in _file_paths(template))
 
@@ -117,6 +123,6 @@ def _has_loose_names(template: _Part) -> bool:
 def _file_paths(template: _Part) -> Iterator[str]:
     for volume in template.get("volumes") or ():
         for source in (volume.get("projected") or {}).get("sources") or [volume]:
-            for given in filter(None, map(source.get, ("config", "secret", "configMap", "downwardAPI"))):
-                yield from (*(given.get("files") or ()), *(given.get("binary") or ()))
-                yield from (item["path"] for item in given.get("items") or ())
+            for section in filter(None, map(source.get, ("config", "secret", "configMap", "downwardAPI"))):
+                yield from (*(section.get("files") or ()), *(section.get("binary") or ()))
+                yield from (item["path"] for item in section.get("items") or ())

@@ -1,4 +1,4 @@
-"""Checks what a GitSource must keep to beyond its schema, and hides what of it is never shown.
+"""Checks the rules of a GitSource that its schema cannot express, and masks its credentials.
 
 A URL can hold a password, and so can anything below ``credentials``: no message repeats either.
 """
@@ -21,9 +21,9 @@ DURATION_MIN_S = 1.0
 TIMEOUT_MAX_S = 600.0
 
 RECORDED = ("lastAppliedCommit", "lastAppliedRef", "lastAppliedAs", "inventory", "units")
-"""The parts of the status that are anchored, for the node that acts next."""
+"""These parts of the status are anchored on the chain, for the node that syncs next."""
 
-_BELONGS = {
+_CREDENTIALS_BY_SCHEME = {
     "https": ("username", "password", "token", "ca"),
     "ssh": ("privateKey", "knownHosts"),
     "file": (),
@@ -32,7 +32,7 @@ _BELONGS = {
 
 
 def check_url(value: str | float) -> None:
-    """Raises InvalidInput for a URL that a GitSource may not have, without a word of ``value``."""
+    """Raises InvalidInput for a URL that a GitSource may not have. The message repeats nothing of ``value``."""
     text = str(value)
     try:
         url = urlsplit(text)
@@ -47,11 +47,11 @@ def check_url(value: str | float) -> None:
         raise InvalidInput("must have no white space and no # in it")
     if any((name or "").startswith("-") for name in (url.username, url.hostname)):
         raise InvalidInput("must name a user and a server that do not begin with -: ssh would take them for options")
-    if not _leads_somewhere(url):
+    if not _has_host_and_path(url):
         raise InvalidInput("must name a server and a path on it, or with file:// only an absolute path")
 
 
-def _leads_somewhere(url: SplitResult) -> bool:
+def _has_host_and_path(url: SplitResult) -> bool:
     return bool(url.hostname) != (url.scheme == "file") and len(url.path) > 1
 
 
@@ -69,25 +69,25 @@ def broken_source(spec: dict[str, Any]) -> Iterator[tuple[Path, str]]:
             yield ("spec", name), "must be at least 1s"
     if "timeout" in spec and parse_duration(spec["timeout"]) > TIMEOUT_MAX_S:
         yield ("spec", "timeout"), "must be at most 10m"
-    signed = spec.get("verify", {}).get("mode", "Commit") if "verify" in spec else "Commit"
-    if signed != "Commit" and not {"tag", "semver"} & spec["ref"].keys():
-        yield ("spec", "verify", "mode"), f"{signed} needs a tag: set spec.ref.tag or spec.ref.semver, or use Commit"
-    yield from _credentials(spec.get("credentials", {}), urlsplit(spec["url"]).scheme)
+    verify_mode = spec.get("verify", {}).get("mode", "Commit") if "verify" in spec else "Commit"
+    if verify_mode != "Commit" and not {"tag", "semver"} & spec["ref"].keys():
+        yield ("spec", "verify", "mode"), f"{verify_mode} needs a tag: set spec.ref.tag or spec.ref.semver, or use Commit"
+    yield from _broken_credentials(spec.get("credentials", {}), urlsplit(spec["url"]).scheme)
 
 
-def _credentials(given: dict[str, str], scheme: str) -> Iterator[tuple[Path, str]]:
+def _broken_credentials(credentials: dict[str, str], scheme: str) -> Iterator[tuple[Path, str]]:
     path = ("spec", "credentials")
-    for name in given:
-        if name not in (*_BELONGS[scheme], "ageKey"):
-            known = ", ".join(_BELONGS[scheme]) or "none"
-            yield (*path, name), f"does not apply to a URL with {scheme}://, which accepts {known}"
-    if given.get("ageKey", MASK) != MASK and "AGE-SECRET-KEY-" not in given["ageKey"]:
+    for name in credentials:
+        if name not in (*_CREDENTIALS_BY_SCHEME[scheme], "ageKey"):
+            accepted = ", ".join(_CREDENTIALS_BY_SCHEME[scheme]) or "none"
+            yield (*path, name), f"does not apply to a URL with {scheme}://, which accepts {accepted}"
+    if credentials.get("ageKey", MASK) != MASK and "AGE-SECRET-KEY-" not in credentials["ageKey"]:
         yield (*path, "ageKey"), "must hold a private key as age-keygen writes it, which begins with AGE-SECRET-KEY-"
-    if "token" in given and "password" in given:
+    if "token" in credentials and "password" in credentials:
         yield (*path, "token"), "replaces a password: remove one of them"
-    if "password" in given and "username" not in given:
+    if "password" in credentials and "username" not in credentials:
         yield path, "username is missing: a password needs one"
-    if scheme == "ssh" and not {"privateKey", "knownHosts"} <= given.keys():
+    if scheme == "ssh" and not {"privateKey", "knownHosts"} <= credentials.keys():
         yield path, "ssh needs privateKey, and knownHosts with the server's keys"
 
 
@@ -100,7 +100,7 @@ def masked(obj: Obj) -> Obj:
 
 
 def masked_beside(before: Obj | None, after: Obj | None) -> tuple[Obj | None, Obj | None]:
-    """Returns both objects as users may see them: a credential that differs says on which side it is."""
+    """Returns both objects as users may see them: the mask of a credential that differs says "before" or "after"."""
     old, new = _credentials_of(before or {}), _credentials_of(after or {})
     return _marked(before, old, new, "before"), _marked(after, new, old, "after")
 
@@ -115,11 +115,11 @@ def _marked(obj: Obj | None, own: Obj, other: Obj, side: str) -> Obj | None:
 def unmasked(obj: Obj, live: Obj | None) -> Obj:
     """Returns ``obj`` with the credentials of ``live`` where it has the mask.
 
-    Raises InvalidInput where there is nothing behind it.
+    Raises InvalidInput if ``live`` lacks a masked credential.
     """
-    credentials, known = _credentials_of(obj), _credentials_of(live or {})
+    credentials, stored = _credentials_of(obj), _credentials_of(live or {})
     hidden = [name for name, value in credentials.items() if value == MASK]
-    if missing := [name for name in hidden if name not in known]:
+    if missing := [name for name in hidden if name not in stored]:
         raise InvalidInput(
             f"spec.credentials.{missing[0]}: *** stands for a value that is kept, and there is none here",
             hint="write the value itself",
@@ -127,7 +127,7 @@ def unmasked(obj: Obj, live: Obj | None) -> Obj:
     if not hidden:
         return obj
     whole: Obj = deepcopy(obj)
-    whole["spec"]["credentials"] |= {name: known[name] for name in hidden}
+    whole["spec"]["credentials"] |= {name: stored[name] for name in hidden}
     return whole
 
 

@@ -1,4 +1,4 @@
-"""Says which failures of a Job's pods count, and when its work is done before all of them are. Pure.
+"""Says which failures of a Job's pods count, and when its work is done before all of its pods have succeeded. Pure.
 
 Both policies have Kubernetes' own form. https://kubernetes.io/docs/concepts/workloads/controllers/job/
 """
@@ -22,10 +22,10 @@ class Rule(NamedTuple):
 
     says: Says
     container: str = ""
-    """The container that the rule is about; empty for any."""
+    """Names the container that the rule is about; empty for any."""
     codes: frozenset[int] = frozenset()
     others: bool = False
-    """True if all codes but these are meant."""
+    """True if the rule is about all exit codes except ``codes``."""
 
     def meets(self, container: str, exit_code: int) -> bool:
         return bool(self.codes) and self.container in ("", container) and (exit_code in self.codes) != self.others
@@ -34,18 +34,18 @@ class Rule(NamedTuple):
 def rules_of(template: Mapping[str, Any]) -> tuple[Rule, ...]:
     """Returns the rules of the template's podFailurePolicy.
 
-    Raises KeyError, TypeError, ValueError for what has another form than it should.
+    Raises KeyError, TypeError, ValueError for a malformed policy.
     """
-    found = []
+    rules = []
     for rule in (template.get("podFailurePolicy") or {}).get("rules") or ():
         codes = rule.get("onExitCodes") or {}
         values = frozenset(int(code) for code in codes.get("values") or ())
-        found.append(Rule(Says(rule["action"]), str(codes.get("containerName", "")), values, codes.get("operator") == "NotIn"))
-    return tuple(found)
+        rules.append(Rule(Says(rule["action"]), str(codes.get("containerName", "")), values, codes.get("operator") == "NotIn"))
+    return tuple(rules)
 
 
 def verdict(rules: Collection[Rule], container: str, exit_code: int) -> Says:
-    """Returns what the first rule says that is about this container and exit code."""
+    """Returns the action of the first rule that matches this container and exit code; COUNT if none does."""
     return next((rule.says for rule in rules if rule.meets(container, exit_code)), Says.COUNT)
 
 
@@ -60,11 +60,11 @@ def forgives_nodes(rules: Collection[Rule]) -> bool:
 
 
 def is_met(policy: Any, succeeded: Collection[int]) -> bool:
-    """True if a successPolicy is content with the pods of these numbers."""
+    """True if the pods with the numbers ``succeeded`` satisfy a successPolicy."""
     for rule in (policy or {}).get("rules") or ():
-        meant = set(_numbers(rule["succeededIndexes"])) if "succeededIndexes" in rule else None
-        done = len(set(succeeded) if meant is None else meant & set(succeeded))
-        if done >= rule.get("succeededCount", 1 if meant is None else len(meant)):
+        indexes = set(_numbers(rule["succeededIndexes"])) if "succeededIndexes" in rule else None
+        count = len(set(succeeded) if indexes is None else indexes & set(succeeded))
+        if count >= rule.get("succeededCount", 1 if indexes is None else len(indexes)):
             return True
     return False
 

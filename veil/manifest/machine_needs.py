@@ -1,7 +1,7 @@
 """Says what a template asks of its node's machine: ports, directories, its network.
 
-It is sealed with the exact figures, which only a node that is offered the replica reads: so that node can leave the replica to
-others that have, or give, what it does not.
+It is sealed with the exact figures, which only a node that is offered the replica reads. So a node that lacks or forbids
+something can leave the replica to others.
 """
 
 from collections.abc import Mapping
@@ -15,13 +15,13 @@ from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.references import Objects
 from veil.wire.needs import FROM_HOME, SHARED, Feature, MachineNeeds
 
-_EVERY_NODES = frozenset({"docker.io", ""})
+_ALWAYS_ALLOWED_REGISTRIES = frozenset({"docker.io", ""})
 """No node refuses Docker Hub, nor an image without a registry."""
 
 
 def needs_of(template: Mapping[str, Any]) -> MachineNeeds:
     """Returns each need once, in sorted order."""
-    containers = [one for kind in ("containers", "initContainers") for one in template.get(kind) or ()]
+    containers = [container for kind in ("containers", "initContainers") for container in template.get(kind) or ()]
     ports = [port for container in containers for port in container.get("ports") or () if port.get("hostPort")]
     volumes = template.get("volumes") or ()
     datasets = datasets_of(template)
@@ -31,7 +31,9 @@ def needs_of(template: Mapping[str, Any]) -> MachineNeeds:
         nfs=tuple(sorted({f"{nfs['server']}:{nfs['path']}" for volume in volumes if (nfs := volume.get("nfs"))})),
         shared=tuple(name for name in sorted(SHARED) if template.get(name)),
         features=features_of(template),
-        registries=tuple(sorted({registry_of(str(container.get("image"))) for container in containers} - _EVERY_NODES)),
+        registries=tuple(
+            sorted({registry_of(str(container.get("image"))) for container in containers} - _ALWAYS_ALLOWED_REGISTRIES)
+        ),
         datasets=datasets,
         images=tuple(dict.fromkeys(str(container.get("image")) for container in containers)) if datasets else (),
     )

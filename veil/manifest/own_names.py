@@ -1,8 +1,8 @@
 """Finds annotations below ``veil.dev/`` that Veil does not know, or does not read where they stand. Pure.
 
-Users ask with them for a sandbox, for no network or for backups, so one without effect is an error. Veil's controllers write some
-objects again, which must keep working whatever was stored: :mod:`veil.manifest.validation.lost_limits` compares these with the
-stored ones.
+Users ask with them for a sandbox, for no network or for backups, so an annotation without effect is an error. Veil's controllers
+write some objects again, which must keep working whatever was stored: :mod:`veil.manifest.validation.lost_limits` compares these
+with the stored ones.
 """
 
 import re
@@ -23,10 +23,10 @@ from veil.types import ALIAS, Obj, metadata_of
 
 PREFIX = "veil.dev/"
 
-_OF_USERS = (*ANNOTATED, CHOSEN_RULES, TOGETHER, EVERY_NODE, *backups.ANNOTATIONS)
+_USER_ANNOTATIONS = (*ANNOTATED, CHOSEN_RULES, TOGETHER, EVERY_NODE, *backups.ANNOTATIONS)
 
 _STORED = f"{PREFIX}template-generation"
-"""The API puts this annotation on each write of a Workload that exists, and takes it off a new one."""
+"""The API puts this annotation on each write of a Workload that exists, and removes it from a new one."""
 
 WRITTEN_BY_VEIL = {
     *(_STORED, WITHHELD, RESERVED_ONLY, ALIAS, autoscaling.REST),
@@ -67,7 +67,7 @@ def _is_written_again(obj: Obj) -> bool:
 
 
 def _faults(obj: Obj) -> Iterator[_Fault]:
-    for path, metadata, read_here in _places(obj):
+    for path, metadata, effective_names in _places(obj):
         for field in ("annotations", "labels"):
             for name, value in _part(metadata, field).items():
                 if not name.lower().startswith(PREFIX) or name in WRITTEN_BY_VEIL:
@@ -79,17 +79,17 @@ def _faults(obj: Obj) -> Iterator[_Fault]:
                     elif not _STARTS_EMPTY_VALUE.fullmatch(str(value)):
                         yield _Fault(where, 'has no effect with this value: write "true"', is_harmless=True)
                 elif field == "labels":
-                    if meant := _meant(name, alike=0.85):
-                        yield _Fault(where, f"has no effect as a label: write {meant} as an annotation")
-                elif name not in _OF_USERS:
-                    yield _Fault(where, f"is not an annotation of Veil{_guess(name)}")
-                elif name not in read_here and not _is_so_anyway(obj, name, value):
+                    if closest := _closest_annotation(name, alike=0.85):
+                        yield _Fault(where, f"has no effect as a label: write {closest} as an annotation")
+                elif name not in _USER_ANNOTATIONS:
+                    yield _Fault(where, f"is not an annotation of Veil{_suggestion(name)}")
+                elif name not in effective_names and not _is_also_set_properly(obj, name, value):
                     is_harmless = name not in backups.ANNOTATIONS and obj["kind"] not in _WITH_PODS_BELOW
-                    yield _Fault(where, f"has no effect here: {_way_out(obj, name)}", is_harmless)
+                    yield _Fault(where, f"has no effect here: {_remedy(obj, name)}", is_harmless)
 
 
 def _places(obj: Obj) -> Iterator[tuple[Path, Obj, tuple[str, ...]]]:
-    """Yields each metadata of an object, and the names that are in order there.
+    """Yields each metadata of an object, and the names that are allowed there.
 
     Kubernetes' forms have turned the annotations for pods into fields by now. :mod:`veil.manifest.kubernetes.wishes` warns of a
     misplaced ``together``.
@@ -108,8 +108,8 @@ def _places(obj: Obj) -> Iterator[tuple[Path, Obj, tuple[str, ...]]]:
         yield ("spec", statefulsets.TEMPLATES, index, "metadata"), _part(claim, "metadata"), backups.ANNOTATIONS
 
 
-def _is_so_anyway(obj: Obj, name: str, value: object) -> bool:
-    """True if the object also says the same where it has an effect."""
+def _is_also_set_properly(obj: Obj, name: str, value: object) -> bool:
+    """True if the object also has the same setting in a place where it has an effect."""
     if name == CHOSEN_RULES:
         return bool(_workload(obj)) and _part(obj, "metadata", "annotations").get(name) == value
     if name == EVERY_NODE:
@@ -119,11 +119,11 @@ def _is_so_anyway(obj: Obj, name: str, value: object) -> bool:
     spec, (*above, field) = _part(_workload(obj), "spec"), ANNOTATED[name][0]
     if field == "network" and _part(spec, "template").get("hostNetwork"):
         return value != "none"
-    held = class_of(_part(spec, "template")) if field == "runtimeClass" else _part(spec, *above).get(field)
-    return held is not None and value == as_annotation(held)
+    actual = class_of(_part(spec, "template")) if field == "runtimeClass" else _part(spec, *above).get(field)
+    return actual is not None and value == as_annotation(actual)
 
 
-def _way_out(obj: Obj, name: str) -> str:
+def _remedy(obj: Obj, name: str) -> str:
     if name == CHOSEN_RULES:
         return "it belongs in the metadata of the Deployment, StatefulSet, DaemonSet, Job, CronJob or Pod itself"
     if name == EVERY_NODE:
@@ -141,16 +141,20 @@ def _way_out(obj: Obj, name: str) -> str:
     return f"it belongs in the metadata of {owner}; in Veil's own form, set the Workload's field {field}"
 
 
-def _guess(name: str) -> str:
-    meant = _meant(name, alike=0.6)
-    return f", did you mean {meant}?" if meant else f": use another prefix for your own. There are {', '.join(_OF_USERS)}"
+def _suggestion(name: str) -> str:
+    closest = _closest_annotation(name, alike=0.6)
+    return (
+        f", did you mean {closest}?"
+        if closest
+        else f": use another prefix for your own. There are {', '.join(_USER_ANNOTATIONS)}"
+    )
 
 
-def _meant(name: str, *, alike: float) -> str:
+def _closest_annotation(name: str, *, alike: float) -> str:
     """Returns the annotation for users that is nearest to ``name``, and at least ``alike`` (0 to 1); empty for none."""
-    known = [one.removeprefix(PREFIX) for one in _OF_USERS]
-    near = get_close_matches(name.lower().removeprefix(PREFIX), known, 1, alike)
-    return PREFIX + near[0] if near else ""
+    known = [annotation.removeprefix(PREFIX) for annotation in _USER_ANNOTATIONS]
+    matches = get_close_matches(name.lower().removeprefix(PREFIX), known, 1, alike)
+    return PREFIX + matches[0] if matches else ""
 
 
 def _workload(obj: Obj) -> Obj:

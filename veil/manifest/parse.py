@@ -1,7 +1,7 @@
 """Parses YAML into plain values that know their lines.
 
-Built from parser events and not from PyYAML's constructors: nothing but JSON's types can come out, keys are unique, size,
-depth and expansion are bounded, and every field remembers the line that it stands on. What plain scalars stand for is in
+It builds them from parser events and not from PyYAML's constructors. So nothing but JSON's types can come out, keys are unique,
+size, depth and expansion are bounded, and every field remembers the line that it stands on. What plain scalars stand for is in
 :mod:`veil.manifest.values.scalars`.
 """
 
@@ -26,7 +26,7 @@ from veil.manifest.values.located import Located, Path, path_text
 from veil.manifest.values.scalars import Unquoted, plain
 
 SUFFIXES = (".yaml", ".yml", ".json")
-"""How the files of manifests end."""
+"""The names of manifest files end in one of these."""
 
 MANIFEST_MAX_BYTES = 1024 * 1024
 DOCUMENTS_MAX = 1000
@@ -58,10 +58,10 @@ GIVEN_FILE = FileLimits(
 
 def load(text: str | bytes, file: str = "", *, limits: FileLimits = ANY_FILE) -> list[Located]:
     """Returns every document of ``text``. Raises what :func:`documents` does, and ManifestInvalid when there is none."""
-    found = documents(text, file, limits=limits)
-    if not found:
+    parsed = documents(text, file, limits=limits)
+    if not parsed:
         _fail("there is no object in it", file, 0)
-    return found
+    return parsed
 
 
 def documents(text: str | bytes, file: str = "", *, limits: FileLimits = ANY_FILE) -> list[Located]:
@@ -111,7 +111,7 @@ class _Builder:
         self._typed: dict[Path, str] = {}
         self._anchors: dict[str, tuple[Any, int, int]] = {}
         self._is_unsettled = False
-        """True if a value's type depends on its field."""
+        """True if the present document has a value whose type depends on its field."""
 
     def documents(self) -> Iterator[Located]:
         count = 0
@@ -196,12 +196,12 @@ class _Builder:
 
     def _merged(self, event: Event, path: Path) -> dict[str, Any]:
         """Returns what a merge key (``<<``) stands for: the fields of one mapping or several, of which earlier ones win."""
-        found = self._value(next(self._events), (*path, "<<"))
+        sources = self._value(next(self._events), (*path, "<<"))
         merged: dict[str, Any] = {}
-        for one in found if isinstance(found, list) else [found]:
-            if not isinstance(one, dict):
+        for source in sources if isinstance(sources, list) else [sources]:
+            if not isinstance(source, dict):
                 self._stop("<< merges mappings: write *NAME of one after it, or a list of such", event)
-            merged = {**one, **merged}
+            merged = {**source, **merged}
         return merged
 
     def _key(self, event: Event) -> str:
@@ -210,7 +210,7 @@ class _Builder:
         key = self._scalar(event)
         if not isinstance(key, str):
             self._stop("a key is not a string: put it in quotes", event)
-        return str(key)  # what is Unquoted is text here
+        return str(key)  # an Unquoted key is plain text
 
     def _sequence(self, event: SequenceStartEvent, path: Path) -> list[Any]:
         self._tag(event, "seq")

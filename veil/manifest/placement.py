@@ -27,7 +27,9 @@ class PlacementRules(TypedDict, total=False):
 def rules_of(spec: Obj) -> PlacementRules:
     """Returns the envelope's fields for a valid Workload's ``spec``."""
     placement = spec.get("placement", {})
-    apart = tuple(Apart(one["by"], one.get("maxSkew", 0), one.get("preferred", False)) for one in placement.get("apart", ()))
+    apart = tuple(
+        Apart(entry["by"], entry.get("maxSkew", 0), entry.get("preferred", False)) for entry in placement.get("apart", ())
+    )
     return PlacementRules(
         together=spec.get("together", False),
         trial=spec.get("trial", False),
@@ -40,14 +42,17 @@ def rules_of(spec: Obj) -> PlacementRules:
 def affinity_of(placement: Obj) -> NodeAffinity:
     """Returns the node affinity of a valid ``placement``."""
     return tuple(
-        tuple(LabelTest(one["key"], one["operator"], tuple(one.get("values", ()))) for one in term["matchExpressions"])
+        tuple(
+            LabelTest(expression["key"], expression["operator"], tuple(expression.get("values", ())))
+            for expression in term["matchExpressions"]
+        )
         for term in placement.get("nodeAffinity") or ()
     )
 
 
 def with_rules(spec: Obj, envelope: Envelope) -> Obj:
     """Returns ``spec`` with the rules that ``envelope`` has: the inverse of :func:`rules_of`."""
-    apart = [rule(one.by, one.max_skew, preferred=one.preferred) for one in envelope.apart]
+    apart = [rule(entry.by, entry.max_skew, preferred=entry.preferred) for entry in envelope.apart]
     terms = [{"matchExpressions": [_expression(test) for test in term]} for term in envelope.node_affinity]
     placement = spec["placement"] | _given(
         apart=apart, nodeAffinity=terms, organisations=organisations.as_texts(envelope.organisations)
@@ -84,7 +89,7 @@ def rules_in(spec: Obj) -> list[str]:
 
 
 def contradictions(spec: Obj, *, is_single: bool) -> Iterator[tuple[Path, str]]:
-    """Yields the rules that a Workload's ``spec`` breaks although its schema allows it. ``is_single``: it is a bare Pod."""
+    """Yields the rules that a Workload's ``spec`` breaks although its schema allows it. ``is_single`` is true for a bare Pod."""
     placement = spec.get("placement", {})
     if spec.get("together") and spec.get("everyNode"):
         yield ("spec", "together"), "needs a fixed number of replicas, and these follow the nodes: remove it, or use a Deployment"
@@ -96,10 +101,14 @@ def contradictions(spec: Obj, *, is_single: bool) -> Iterator[tuple[Path, str]]:
         limit = f"DATASETS_PER_TEMPLATE_MAX is {DATASETS_PER_TEMPLATE_MAX}"
         yield ("spec", "template", "volumes"), f"names {count} datasets, {limit}: split the work over several workloads"
     for number, term in enumerate(placement.get("nodeAffinity", ())):
-        for index, one in enumerate(term["matchExpressions"]):
-            if bool(one.get("values")) != (one["operator"] in _WITH_VALUES):
-                why = "needs at least one value" if one["operator"] in _WITH_VALUES else "takes no values: remove them, or use In"
-                yield ("spec", "placement", "nodeAffinity", number, "matchExpressions", index), f"{one['operator']} {why}"
+        for index, expression in enumerate(term["matchExpressions"]):
+            if bool(expression.get("values")) != (expression["operator"] in _WITH_VALUES):
+                why = (
+                    "needs at least one value"
+                    if expression["operator"] in _WITH_VALUES
+                    else "takes no values: remove them, or use In"
+                )
+                yield ("spec", "placement", "nodeAffinity", number, "matchExpressions", index), f"{expression['operator']} {why}"
 
 
 def group_remarks(spec: Obj) -> Iterator[tuple[Path, str]]:
@@ -107,8 +116,11 @@ def group_remarks(spec: Obj) -> Iterator[tuple[Path, str]]:
     if not spec.get("together"):
         return
     if spec.get("ordered") and not spec.get("parallel"):
-        how = "podManagementPolicy: Parallel (in a Workload, parallel)"
-        yield ("spec", "together"), f"starts and replaces all replicas at once, not in order: set {how} to confirm this"
+        setting = "podManagementPolicy: Parallel (in a Workload, parallel)"
+        yield ("spec", "together"), f"starts and replaces all replicas at once, not in order: set {setting} to confirm this"
     replicas: int = spec.get("replicas", 1)
-    if 0 < (some := spec.get("parallelism", replicas)) < replicas:
-        yield ("spec", "together"), f"starts only the first {some} of {replicas} together: set parallelism to {replicas} for all"
+    if 0 < (parallelism := spec.get("parallelism", replicas)) < replicas:
+        yield (
+            ("spec", "together"),
+            f"starts only the first {parallelism} of {replicas} together: set parallelism to {replicas} for all",
+        )

@@ -5,7 +5,7 @@ from veil.manifest.kubernetes.pods import NUMBER, OWN_NAME, POD_RULES
 from veil.types import Obj
 
 JOB_NAME = "batch.kubernetes.io/job-name"
-"""The label by which kubectl finds a Job's pods; older manifests have it without the prefix."""
+"""kubectl finds a Job's pods by this label; older manifests have it without the prefix."""
 JOB_INDEX = "batch.kubernetes.io/job-completion-index"
 POD_NAME = "statefulset.kubernetes.io/pod-name"
 POD_INDEX = "apps.kubernetes.io/pod-index"

@@ -10,7 +10,7 @@ RECORDED = {
     "Workload": (RECORD, PLACES, RESTORING, BY_CLAIMS),
     "PersistentVolumeClaim": OF_CLAIMS,
 }
-"""The fields of the status, by kind."""
+"""Maps each kind to the fields of its status that are stored on the chain."""
 
 
 def record_of(obj: Obj) -> Obj:

@@ -1,4 +1,4 @@
-"""Finds the ConfigMaps, Secrets and PersistentVolumeClaims that a template names, and what of them travels with it. Pure.
+"""Finds the ConfigMaps, Secrets and PersistentVolumeClaims that a template names, and gathers the contents to seal with it. Pure.
 
 A template is sealed together with the contents that it names, so a node that runs a replica needs to ask nobody for them, also
 after a restart without a network. Later contents reach the replica's node by :mod:`veil.node.updates`.
@@ -14,7 +14,7 @@ from veil.manifest.kubernetes.volume_claims import ONE_POD, begins_with_image, i
 from veil.types import Obj
 
 LOGIN_KEY = ".dockerconfigjson"
-"""The key under which a Secret that imagePullSecrets names has what docker login writes."""
+"""A Secret that imagePullSecrets names has the file of `docker login` under this key."""
 
 
 class ObjectReference(NamedTuple):
@@ -29,11 +29,11 @@ class ObjectReference(NamedTuple):
 
 
 Objects = dict[str, dict[str, Obj]]
-"""Contents by kind and name: ``texts``, ``binary`` in base64, and ``generation``; for a claim its ``size`` and ``uid``."""
+"""Holds contents by kind and name: ``texts``, ``binary`` in base64, and ``generation``; for a claim its ``size`` and ``uid``."""
 
 
 def references(template: Obj) -> Iterator[ObjectReference]:
-    """Yields everything that a valid template names, maybe twice."""
+    """Yields each object that a valid template names. The same object may come more than once."""
     for volume in template.get("volumes") or ():
         yield from _of_volume(volume)
         for source in (volume.get("projected") or {}).get("sources") or ():
@@ -45,12 +45,12 @@ def references(template: Obj) -> Iterator[ObjectReference]:
                     yield ObjectReference(kind, source[field]["name"], source[field].get("optional", False))
         for entry in container.get("env") or ():
             for field, kind in (("configMapKeyRef", "ConfigMap"), ("secretKeyRef", "Secret")):
-                if found := (entry.get("valueFrom") or {}).get(field):
-                    yield ObjectReference(kind, found["name"], found.get("optional", False))
+                if key_ref := (entry.get("valueFrom") or {}).get(field):
+                    yield ObjectReference(kind, key_ref["name"], key_ref.get("optional", False))
     volumes = {volume["name"] for volume in template.get("volumes") or ()}
-    for named in template.get("imagePullSecrets") or ():
-        if named["name"] not in volumes:
-            yield ObjectReference("Secret", named["name"])
+    for pull_secret in template.get("imagePullSecrets") or ():
+        if pull_secret["name"] not in volumes:
+            yield ObjectReference("Secret", pull_secret["name"])
 
 
 def _of_volume(source: Obj) -> Iterator[ObjectReference]:
@@ -64,23 +64,27 @@ def _of_volume(source: Obj) -> Iterator[ObjectReference]:
 
 
 def gathered(template: Obj, find: Callable[[str, str], Obj | None]) -> Objects:
-    """Returns the contents that ``template`` names, as far as they are there.
+    """Returns the contents that ``template`` names, as far as they exist.
 
     ``find`` gives an object by kind and name, or None.
     """
     objects: Objects = {}
     for reference in references(template):
-        found = find(reference.kind, reference.name)
-        if found is not None and found.get("spec"):
-            objects.setdefault(reference.kind, {})[reference.name] = _contents(reference.kind, found)
+        obj = find(reference.kind, reference.name)
+        if obj is not None and obj.get("spec"):
+            objects.setdefault(reference.kind, {})[reference.name] = _contents(reference.kind, obj)
     return objects
 
 
 def changeable(template: Obj) -> list[ObjectReference]:
     """Returns the ConfigMaps and Secrets whose changes reach a template's replicas. A dataset's site approves fixed contents."""
-    named = dict.fromkeys(() if datasets_of(template) else references(template))
-    required = {reference[:2] for reference in named if not reference.optional}
-    return [one for one in named if one.kind != CLAIM and not (one.optional and one[:2] in required)]
+    all_references = dict.fromkeys(() if datasets_of(template) else references(template))
+    required = {reference[:2] for reference in all_references if not reference.optional}
+    return [
+        reference
+        for reference in all_references
+        if reference.kind != CLAIM and not (reference.optional and reference[:2] in required)
+    ]
 
 
 def sealed_generation(objects: Objects, reference: ObjectReference) -> int:
@@ -93,20 +97,20 @@ def lacks_variable(template: Obj, objects: Objects) -> bool:
     for container in (*(template.get("containers") or ()), *(template.get("initContainers") or ())):
         for entry in container.get("env") or ():
             for field, kind in (("configMapKeyRef", "ConfigMap"), ("secretKeyRef", "Secret")):
-                named = (entry.get("valueFrom") or {}).get(field)
-                if named and not named.get("optional") and text_of(objects, kind, named) is None:
+                key_ref = (entry.get("valueFrom") or {}).get(field)
+                if key_ref and not key_ref.get("optional") and text_of(objects, kind, key_ref) is None:
                     return True
     return False
 
 
 def missing(template: Obj, objects: Objects) -> list[ObjectReference]:
     """Returns the references that are not optional and that ``objects`` lacks."""
-    wanted = dict.fromkeys(one for one in references(template) if not one.optional)
-    return [one for one in wanted if one.name not in objects.get(one.kind, {})]
+    required = dict.fromkeys(reference for reference in references(template) if not reference.optional)
+    return [reference for reference in required if reference.name not in objects.get(reference.kind, {})]
 
 
 def replaced(template: Obj, objects: Objects, find: Callable[[str, str], Obj | None]) -> list[ObjectReference]:
-    """Returns the claims that were deleted and made anew since ``objects`` were gathered."""
+    """Returns the claims that were deleted and created again since ``objects`` were gathered."""
     then, now = objects.get(CLAIM, {}), gathered(template, find).get(CLAIM, {})
     return [ObjectReference(CLAIM, name) for name in then.keys() & now.keys() if then[name]["uid"] != now[name]["uid"]]
 
@@ -114,9 +118,9 @@ def replaced(template: Obj, objects: Objects, find: Callable[[str, str], Obj | N
 def _contents(kind: str, obj: Obj) -> Obj:
     spec = obj["spec"]
     if kind == CLAIM:
-        begins = {"imageFiles": True} if begins_with_image(spec) else {}
-        alone = {ONE_POD: True} if is_for_one_pod(spec) else {}
-        return {"size": size_of(spec), "uid": obj["metadata"]["uid"].replace("-", ""), **begins, **alone}
+        image_files = {"imageFiles": True} if begins_with_image(spec) else {}
+        one_pod = {ONE_POD: True} if is_for_one_pod(spec) else {}
+        return {"size": size_of(spec), "uid": obj["metadata"]["uid"].replace("-", ""), **image_files, **one_pod}
     generation = obj.get("metadata", {}).get("generation")
     return values_of(kind, spec) | ({"generation": generation} if generation else {})
 
@@ -136,6 +140,6 @@ def values_of(kind: str, spec: Obj) -> Obj:
 
 def text_of(objects: Objects, kind: str, named: Any) -> str | None:
     """Returns the text under a key of an object; None when it is not there."""
-    found = objects.get(kind, {}).get(str(named["name"]), {})
-    value = (found.get("texts") or {}).get(str(named["key"]))
+    contents = objects.get(kind, {}).get(str(named["name"]), {})
+    value = (contents.get("texts") or {}).get(str(named["key"]))
     return None if value is None else str(value)

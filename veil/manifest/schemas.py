@@ -31,7 +31,7 @@ _FILES = {
 }
 
 KINDS = tuple(_FILES)
-"""The kinds of objects that have a schema."""
+"""These kinds of objects have a schema."""
 
 APPLIED_TOGETHER = (
     ("Namespace",),
@@ -39,31 +39,33 @@ APPLIED_TOGETHER = (
     ("Workload", "CronJob", "PodDisruptionBudget"),
     ("GitSource",),
 )
-"""Kinds of which none needs another's objects, in the order in which they are applied. An autoscaler comes before its
-workload, so that a manifest which drops ``replicas`` for it keeps the number."""
+"""Groups the kinds in the order in which they are applied. Within a group, no kind needs another's objects.
+
+An autoscaler comes before its workload, so that a manifest which drops ``replicas`` for it keeps the number.
+"""
 
 ANCHORED_KINDS = tuple(kind for together in APPLIED_TOGETHER for kind in together)
-"""The kinds that users write and the chain holds, in the order in which they are applied."""
+"""Users write these kinds, and the chain holds them. They are in the order in which they are applied."""
 
 ROLE_KINDS = ("ClusterRole", "Role", "ClusterRoleBinding", "RoleBinding")
-"""The kinds that an organisation keeps off the chain. No schema validates them."""
+"""An organisation keeps these kinds off the chain. No schema validates them."""
 
 APPLIED_KINDS = (*ANCHORED_KINDS, *ROLE_KINDS)
-"""The kinds of `veil apply`, in their order."""
+"""`veil apply` accepts these kinds, and applies them in this order."""
 
 HOMES_KINDS = (
     *("ConfigMap", "Secret", "PersistentVolumeClaim", "Service", "Ingress", "NetworkPolicy"),
     *("HorizontalPodAutoscaler", "PodDisruptionBudget", "CronJob", "GitSource"),
 )
-"""The kinds whose whole spec is sealed to the namespace's home nodes."""
+"""The whole spec of these kinds is sealed to the namespace's home nodes."""
 
 DEFAULT_STRATEGY = {"type": "RollingUpdate", "maxUnavailable": 0, "maxSurge": 1}
-"""The strategy that a Workload has by its schema's defaults."""
+"""A Workload has this strategy by its schema's defaults."""
 
 _FILES |= {"Committee": "committee.json", "KeyPlan": "keyplan.json", "Kustomization": "kustomization.json"}
 
 FILE_KINDS = tuple(kind for kind in _FILES if kind not in KINDS)
-"""Kinds of files that verbs read, and that are no objects of a cluster."""
+"""Commands read files of these kinds. They are not objects of a cluster."""
 
 Schema = dict[str, Any]
 
@@ -77,7 +79,7 @@ def schema_dir() -> Path:
 
 @cache
 def schema(kind: str) -> Schema:
-    """Returns the schema of ``kind`` with every ``$ref`` resolved. Shared: not to be changed. Raises NotFound."""
+    """Returns the schema of ``kind`` with every ``$ref`` resolved. Callers share it, and must not change it. Raises NotFound."""
     if kind not in _FILES:
         raise NotFound(f"there is no kind {kind}", hint=f"known kinds are {', '.join(KINDS)}")
     resolved: Schema = _resolve({key: value for key, value in _file(_FILES[kind]).items() if key != "$defs"})

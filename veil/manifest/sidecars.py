@@ -8,29 +8,29 @@ from veil.kube_rules.quantity import parse_bytes, parse_cpu
 _PARSERS: Mapping[str, Callable[[Any], int]] = {"cpu": parse_cpu, "memory": parse_bytes}
 
 SMALLER = "is ignored: it gets what all containers request together, which is less"
-"""The warning for an init container, before the names that :func:`larger` returns."""
+"""This starts the warning for an init container. The names that :func:`larger` returns follow it."""
 
 
 def is_sidecar(init: Mapping[str, Any]) -> bool:
-    """True if this one of the ``initContainers`` stays."""
+    """True if this one of the ``initContainers`` keeps running beside the containers."""
     return init.get("restartPolicy") == "Always"
 
 
 def lasting(template: Mapping[str, Any]) -> list[Any]:
     """Returns the containers that run for as long as the Instance does: they share what it asks for, and can be reached."""
     inits = template.get("initContainers") or ()
-    return [*(template.get("containers") or ()), *(one for one in inits if isinstance(one, Mapping) and is_sidecar(one))]
+    return [*(template.get("containers") or ()), *(init for init in inits if isinstance(init, Mapping) and is_sidecar(init))]
 
 
 def unlike(init: Mapping[str, Any], template: Mapping[str, Any]) -> list[str]:
     """Returns the resources of which an init container gets another amount than its limit, or no fixed amount."""
-    limits, found = (init.get("resources") or {}).get("limits") or {}, []
+    limits, names = (init.get("resources") or {}).get("limits") or {}, []
     for name, value in _asked(init).items():
         parse, others = _PARSERS.get(name), [_asked(container).get(name) for container in lasting(template)]
         is_same = value in others if parse is None else None not in others and parse(value) == sum(map(parse, others))
         if not is_same and (name in limits or parse is None or None in others):
-            found.append(name)
-    return found
+            names.append(name)
+    return names
 
 
 def _asked(container: Mapping[str, Any]) -> dict[str, Any]:
@@ -40,10 +40,10 @@ def _asked(container: Mapping[str, Any]) -> dict[str, Any]:
 
 def larger(init: Mapping[str, Any], template: Mapping[str, Any]) -> list[str]:
     """Returns the resources of which an init container asks for more than it gets, which is what all lasting ones ask for."""
-    found = []
+    names = []
     for name, value in _asked(init).items():
         parse = _PARSERS.get(name)
         others = [_asked(container).get(name) for container in lasting(template)]
         if parse is not None and None not in others and parse(value) > sum(map(parse, others)):
-            found.append(name)
-    return found
+            names.append(name)
+    return names

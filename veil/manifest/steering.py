@@ -25,33 +25,33 @@ SPEC_FIELDS = {
     "claims_end_with_workload": "claimsEndWithWorkload",
     "claims_end_with_replica": "claimsEndWithReplica",
 }
-"""The fields of a spec by the fields of Steering that carry them."""
+"""Maps each field of Steering to the field of a spec that it carries."""
 
 PLACES = "data"
-"""The field of a Workload's or a claim's status that says where data is."""
+"""This field of a Workload's or a claim's status says where data is."""
 
 RESTORING = "restoring"
-"""The field of their status that lists the replicas whose data is being restored."""
+"""This field of their status lists the replicas whose data is being restored."""
 
 BY_CLAIMS, ORIGIN, ENDS_WITH, DISCARDED = "byClaims", "origin", "endsWith", "discarded"
 """These fields of their status stand for the fields of Steering that have the same names."""
 
 OF_CLAIMS = (PLACES, RESTORING, ORIGIN, ENDS_WITH, DISCARDED)
-"""The anchored fields of a claim's status."""
+"""These fields of a claim's status are anchored on the chain."""
 
 _ORIGIN_TEXT = re.compile(r"([0-9a-f]{32})/([0-9]{1,3})")
 
 
 def steering_of(spec: Obj, record: WorkOutcome | None = None, places: Places = (), restoring: tuple[int, ...] = ()) -> Steering:
-    """Returns what a Workload's ``spec`` and the anchored part of its status say of its steering."""
+    """Returns the steering for a Workload's ``spec`` and the anchored parts of its status."""
     if names_claims(spec):
         places = (places or ("",))[:1] * max(1, int(spec.get("replicas", 1)))
-    given = {field: spec[name] for field, name in SPEC_FIELDS.items() if name in spec}
-    return Steering(**given, ended=record, places=(places or ("",)) if has_data(spec) else (), restoring=restoring)
+    spec_fields = {field: spec[name] for field, name in SPEC_FIELDS.items() if name in spec}
+    return Steering(**spec_fields, ended=record, places=(places or ("",)) if has_data(spec) else (), restoring=restoring)
 
 
 def workload_steering(workload: Obj) -> Steering:
-    """Returns what a valid Workload says, with the anchored part of its status."""
+    """Returns the steering of a valid Workload, including the anchored part of its status."""
     spec = workload["spec"]
     steering = steering_of(spec, ended(workload), places_of(workload), restoring_of(workload))
     to_end = bool(spec.get("confidential")) and "parallelism" not in spec and is_to_end(spec)
@@ -59,7 +59,7 @@ def workload_steering(workload: Obj) -> Steering:
 
 
 def claim_steering(claim: Obj) -> Steering:
-    """Returns what the anchored part of a claim's status says."""
+    """Returns the steering that carries the anchored part of a claim's status."""
     return Steering(
         places=places_of(claim) or ("",),
         restoring=restoring_of(claim),
@@ -80,7 +80,9 @@ def steered_status(steering: Steering) -> Obj:
     record: Obj = {RECORD: WorkOutcome(*steering.ended).shown()} if steering.ended else {}
     record |= {RESTORING: list(steering.restoring)} if steering.restoring else {}
     record |= {name: True for name, is_set in ((BY_CLAIMS, steering.by_claims), (DISCARDED, steering.discarded)) if is_set}
-    record |= {name: origin_text(one) for name, one in ((ORIGIN, steering.origin), (ENDS_WITH, steering.ends_with)) if one}
+    record |= {
+        name: origin_text(origin) for name, origin in ((ORIGIN, steering.origin), (ENDS_WITH, steering.ends_with)) if origin
+    }
     return record | ({PLACES: list(steering.places)} if any(steering.places) else {})
 
 
@@ -90,7 +92,7 @@ def has_data(spec: Obj) -> bool:
 
 
 def keeps_claims(workload: Obj) -> bool:
-    """True if its replicas have claims of their own. Without the template, the places of its data tell."""
+    """True if its replicas have claims of their own. Without the template, it judges by the places of its data."""
     spec = workload.get("spec") or {}
     if spec.get("template"):
         return has_data(spec) and not names_claims(spec)
@@ -103,10 +105,10 @@ def names_claims(spec: Obj) -> bool:
 
 
 def common_place(places: Iterable[str]) -> str:
-    """Returns where a workload has to be whose claims are at ``places``; empty where nothing is said yet."""
-    found = set(places) - {""}
-    longest = max(found, key=len, default="")
-    return longest if all(same_place(place, longest) for place in found) else APART
+    """Returns where a workload has to be whose claims are at ``places``; empty if none has a place yet, APART if they differ."""
+    known_places = set(places) - {""}
+    longest = max(known_places, key=len, default="")
+    return longest if all(same_place(place, longest) for place in known_places) else APART
 
 
 def same_places(one: Places, other: Places) -> bool:
@@ -115,9 +117,9 @@ def same_places(one: Places, other: Places) -> bool:
 
 
 def record_of(workload: Obj) -> Obj:
-    """Returns what of a Workload's status is anchored."""
-    found = ended(workload)
-    record = {RECORD: found and found.shown(), PLACES: list(places_of(workload)), RESTORING: list(restoring_of(workload))}
+    """Returns the anchored part of a Workload's status."""
+    outcome = ended(workload)
+    record = {RECORD: outcome and outcome.shown(), PLACES: list(places_of(workload)), RESTORING: list(restoring_of(workload))}
     record |= {name: (workload.get("status") or {}).get(name) for name in (BY_CLAIMS, ORIGIN, ENDS_WITH, DISCARDED)}
     return {name: value for name, value in record.items() if value}
 
@@ -134,17 +136,17 @@ def origin_text(origin: ClaimOrigin) -> str:
 
 def origin_of(claim: Obj, field: str) -> ClaimOrigin | None:
     """Returns the origin in a field of a claim's status."""
-    found = _ORIGIN_TEXT.fullmatch(str((claim.get("status") or {}).get(field, "")))
-    return (bytes.fromhex(found[1]), int(found[2])) if found else None
+    match = _ORIGIN_TEXT.fullmatch(str((claim.get("status") or {}).get(field, "")))
+    return (bytes.fromhex(match[1]), int(match[2])) if match else None
 
 
 def restoring_of(obj: Obj) -> tuple[int, ...]:
     """Returns the replicas whose data is being restored, as the status of a Workload or a claim says."""
-    said = (obj.get("status") or {}).get(RESTORING)
-    return tuple(said) if isinstance(said, list) and all(isinstance(replica, int) for replica in said) else ()
+    replicas = (obj.get("status") or {}).get(RESTORING)
+    return tuple(replicas) if isinstance(replicas, list) and all(isinstance(replica, int) for replica in replicas) else ()
 
 
 def places_of(workload: Obj) -> Places:
-    """Returns what the workload's status says of where data is."""
-    said = (workload.get("status") or {}).get(PLACES)
-    return tuple(said) if isinstance(said, list) and all(isinstance(place, str) for place in said) else ()
+    """Returns the places of the workload's data, from its status."""
+    places = (workload.get("status") or {}).get(PLACES)
+    return tuple(places) if isinstance(places, list) and all(isinstance(place, str) for place in places) else ()

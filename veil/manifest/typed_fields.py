@@ -1,4 +1,4 @@
-"""Reads numbers, and true and false, as the fields of an object want them, however YAML writes them.
+"""Reads numbers, and true and false, by the types of an object's fields, however YAML writes them.
 
 ``defaultMode: 0755`` is 493, ``replicas: 2.0`` is 2 and ``hostNetwork: yes`` is true, as for kubectl. Where a field is text, what
 was typed stays.
@@ -21,9 +21,9 @@ def settled(value: Any) -> Any:
         return _settled(value, {})
     kind, items = value.get("kind"), value.get("items")
     if isinstance(kind, str) and kind.endswith("List") and isinstance(items, list):
-        known = {"apiVersion": value.get("apiVersion"), "kind": kind.removesuffix("List")}
-        below = [_settled(item, _fields({**known, **item} if isinstance(item, dict) else {})) for item in items]
-        return {**_settled({**value, "items": []}, {}), "items": below}
+        type_fields = {"apiVersion": value.get("apiVersion"), "kind": kind.removesuffix("List")}
+        settled_items = [_settled(item, _fields({**type_fields, **item} if isinstance(item, dict) else {})) for item in items]
+        return {**_settled({**value, "items": []}, {}), "items": settled_items}
     return _settled(value, _fields(value))
 
 
@@ -37,20 +37,20 @@ def _fields(obj: Obj) -> Schema:
 def _settled(value: Any, part: Schema | bool) -> Any:
     part = part if isinstance(part, dict) else {}
     if isinstance(value, dict):
-        known, other = part.get("properties", {}), part.get("additionalProperties", {})
-        return {name: _settled(one, known.get(name, other)) for name, one in value.items()}
+        properties, additional = part.get("properties", {}), part.get("additionalProperties", {})
+        return {name: _settled(item, properties.get(name, additional)) for name, item in value.items()}
     if isinstance(value, list):
-        return [_settled(one, part.get("items", {})) for one in value]
+        return [_settled(item, part.get("items", {})) for item in value]
     return _scalar(value, part.get("type", [])) if isinstance(value, Unquoted | float) else value
 
 
 def _scalar(value: Unquoted | float, wanted: str | list[str]) -> str | int | float | bool:
     wanted = [wanted] if isinstance(wanted, str) else wanted
-    meant = value.meant if isinstance(value, Unquoted) else value
-    if isinstance(meant, bool):
-        return meant if "boolean" in wanted else str(value)
-    if isinstance(meant, float) and meant.is_integer() and "integer" in wanted:
-        return int(meant)
-    if "number" in wanted or ("integer" in wanted and isinstance(meant, int)):
-        return meant
+    parsed = value.meant if isinstance(value, Unquoted) else value
+    if isinstance(parsed, bool):
+        return parsed if "boolean" in wanted else str(value)
+    if isinstance(parsed, float) and parsed.is_integer() and "integer" in wanted:
+        return int(parsed)
+    if "number" in wanted or ("integer" in wanted and isinstance(parsed, int)):
+        return parsed
     return str(value) if isinstance(value, Unquoted) else value

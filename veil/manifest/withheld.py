@@ -6,9 +6,10 @@ from veil.manifest.values import gpus
 from veil.types import Obj
 
 WITHHELD = "veil.dev/withheld"
-"""The annotation that names the parts of an object (template, resources, spec) that this node is not allowed to read.
+"""This annotation names the parts of an object (template, resources, spec) that this node is not allowed to read.
 
-``labels`` is there while the node lacks the annex of the object's envelope, and ``strategy`` while it lacks a Workload's body."""
+``labels`` is there while the node lacks the annex of the object's envelope, and ``strategy`` while it lacks a Workload's body.
+"""
 
 
 def withheld_from(obj: Obj | None) -> frozenset[str]:

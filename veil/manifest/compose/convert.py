@@ -31,7 +31,7 @@ class Converted(NamedTuple):
     manifest: Obj
     remarks: tuple[str, ...]
     lines: tuple[int, ...] = ()
-    """Each remark is about this line of the compose file."""
+    """For each remark, this has the line of the compose file that it is about."""
 
 
 def convert(
@@ -50,39 +50,45 @@ def convert(
     Raises ManifestInvalid, also where data would be lost or a network opened.
     """
     located = load(content, file)[0]
-    absent = {*unset}
-    document = _ready(located, located.value, (), variables, absent)
+    unset_names = {*unset}
+    document = _ready(located, located.value, (), variables, unset_names)
     services = document.get("services") if isinstance(document, dict) else None
-    if not isinstance(services, dict) or not services or not all(isinstance(one, dict) for one in services.values()):
+    if not isinstance(services, dict) or not services or not all(isinstance(service, dict) for service in services.values()):
         raise ManifestInvalid([located.error(("services",), "has to name services")], hint="is this a compose file?")
     if document.get("include"):
         raise ManifestInvalid([located.error(("include",), "is not read: convert the file that `docker compose config` prints")])
-    asleep = _asleep(services, variables.get("COMPOSE_PROFILES", ""))
-    services = document["services"] = {name: service for name, service in services.items() if name not in asleep}
+    inactive = _inactive_services(services, variables.get("COMPOSE_PROFILES", ""))
+    services = document["services"] = {name: service for name, service in services.items() if name not in inactive}
     if not services:
         raise ManifestInvalid([located.error(("services",), "all have profiles: set COMPOSE_PROFILES to those that are to run")])
-    project = Project(document, look, variables, _awaited(services), folder)
+    project = Project(document, look, variables, _awaited_services(services), folder)
     for name, service in services.items():
         with _wrong(located, ("services", name, "volumes")):
             project.written |= written_folders(service, folder)
-    converted = _services(located, project)
+    converted = _convert_services(located, project)
     with _wrong(located, ("networks",)):
-        narrowed = [Converted(policy, ()) for policy in policies(document)]
-    converted = [*narrowed, *(Converted(obj, ()) for obj in project.shared.values()), *converted]
-    said = [f"{', '.join(sorted(absent))}: not set, and empty here; set them in .env or the environment"] if absent else []
-    said += [f"{name}: left out, as none of its profiles is in COMPOSE_PROFILES" for name in asleep]
-    lines = [1] * bool(absent) + [located.line_of(("services", name)) for name in asleep]
+        network_policies = [Converted(policy, ()) for policy in policies(document)]
+    converted = [*network_policies, *(Converted(obj, ()) for obj in project.shared.values()), *converted]
+    file_remarks = (
+        [f"{', '.join(sorted(unset_names))}: not set, and empty here; set them in .env or the environment"] if unset_names else []
+    )
+    file_remarks += [f"{name}: left out, as none of its profiles is in COMPOSE_PROFILES" for name in inactive]
+    lines = [1] * bool(unset_names) + [located.line_of(("services", name)) for name in inactive]
     first = converted[0]
-    return [first._replace(remarks=(*said, *first.remarks), lines=(*lines, *first.lines)), *converted[1:]]
+    return [first._replace(remarks=(*file_remarks, *first.remarks), lines=(*lines, *first.lines)), *converted[1:]]
 
 
-def _asleep(services: Obj, profiles: str) -> list[str]:
+def _inactive_services(services: Obj, profiles: str) -> list[str]:
     """Returns the services that Compose does not start, because none of their profiles is chosen."""
-    chosen = {one.strip() for one in profiles.split(",")}
-    return [name for name, one in services.items() if one.get("profiles") and not chosen & {"*", *map(str, one["profiles"])}]
+    chosen = {profile.strip() for profile in profiles.split(",")}
+    return [
+        name
+        for name, service in services.items()
+        if service.get("profiles") and not chosen & {"*", *map(str, service["profiles"])}
+    ]
 
 
-def _services(located: Located, project: Project) -> list[Converted]:
+def _convert_services(located: Located, project: Project) -> list[Converted]:
     converted: list[Converted] = []
     errors: list[FieldError] = []
     for name, service in project.document["services"].items():
@@ -108,9 +114,9 @@ def _wrong(located: Located, path: Path) -> Iterator[None]:
 def _ready(located: Located, value: Any, path: Path, variables: Mapping[str, str], unset: set[str]) -> Any:
     """Returns ``value`` with variables replaced, and with the numbers of an environment as they were typed."""
     if isinstance(value, dict):
-        return {name: _ready(located, one, (*path, name), variables, unset) for name, one in value.items()}
+        return {name: _ready(located, item, (*path, name), variables, unset) for name, item in value.items()}
     if isinstance(value, list):
-        return [_ready(located, one, (*path, index), variables, unset) for index, one in enumerate(value)]
+        return [_ready(located, item, (*path, index), variables, unset) for index, item in enumerate(value)]
     if "environment" in path and path in located.typed:
         return located.typed[path]
     try:
@@ -119,17 +125,22 @@ def _ready(located: Located, value: Any, path: Path, variables: Mapping[str, str
         raise ManifestInvalid([located.error(path, str(error))]) from error
 
 
-def _awaited(services: Obj) -> set[str]:
-    waits = [service["depends_on"] for service in services.values() if isinstance(service.get("depends_on"), dict)]
-    ended = "service_completed_successfully"
-    return {name for one in waits for name, how in one.items() if isinstance(how, dict) and how.get("condition") == ended}
+def _awaited_services(services: Obj) -> set[str]:
+    dependency_lists = [service["depends_on"] for service in services.values() if isinstance(service.get("depends_on"), dict)]
+    completed = "service_completed_successfully"
+    return {
+        name
+        for dependencies in dependency_lists
+        for name, dependency in dependencies.items()
+        if isinstance(dependency, dict) and dependency.get("condition") == completed
+    }
 
 
 def _service(located: Located, name: str, service: Obj, project: Project) -> list[Converted]:
-    own = dns_name(name)
-    draft = ServiceDraft(own, service, project, {"name": own, "image": f"{own}:latest"})
-    if own != name:
-        draft.remarks.append(f"other services reach it as {own}, not {name}")
+    object_name = dns_name(name)
+    draft = ServiceDraft(object_name, service, project, {"name": object_name, "image": f"{object_name}:latest"})
+    if object_name != name:
+        draft.remarks.append(f"other services reach it as {object_name}, not {name}")
     errors: list[FieldError] = []
     lines: list[int] = [located.line_of(("services", name))] * len(draft.remarks)
     for key in sorted(service, key=lambda key: ORDER.get(key, len(ORDER))):
@@ -144,14 +155,14 @@ def _service(located: Located, name: str, service: Obj, project: Project) -> lis
             lines += [located.line_of(path)] * (len(draft.remarks) - len(lines))
     if errors:
         raise ManifestInvalid(errors)
-    *files, workload = _finished(draft)
+    *files, workload = _manifests_of(draft)
     return [*files, workload._replace(lines=tuple(lines))]
 
 
 def _parts(path: Path, value: Any) -> list[tuple[Path, Any]]:
-    """Volumes are read one by one, so that each is told by its line."""
+    """Splits a list of volumes into its entries, so that each remark or error names its own line. Other fields stay whole."""
     if path[-1] == "volumes" and isinstance(value, list):
-        return [((*path, index), [one]) for index, one in enumerate(value)]
+        return [((*path, index), [entry]) for index, entry in enumerate(value)]
     return [(path, value)]
 
 
@@ -162,7 +173,7 @@ def _apply(draft: ServiceDraft, key: str, value: Any) -> None:
         draft.remarks.append(f"{key}: {WITHOUT.get(key, 'Veil has no equivalent')}")
 
 
-def _finished(draft: ServiceDraft) -> list[Converted]:
+def _manifests_of(draft: ServiceDraft) -> list[Converted]:
     name, labels = draft.name, {"app": draft.name}
     files = []
     if draft.files:
@@ -178,12 +189,12 @@ def _finished(draft: ServiceDraft) -> list[Converted]:
         files.append(Converted(published(name, draft.open_ports), ()))
     template = {"metadata": {"labels": labels}, "spec": {"containers": [draft.container], **draft.pod}}
     kind, spec = "Deployment", {"selector": {"matchLabels": labels}, **draft.spec}
-    if name in {dns_name(one) for one in draft.project.awaited}:
+    if name in {dns_name(awaited) for awaited in draft.project.awaited}:
         kind, spec = "Job", {}
         template["spec"]["restartPolicy"] = "OnFailure"
     elif draft.has_name_that_stays:
         kind, spec = "StatefulSet", {"serviceName": name, **spec}
-    elif _has_what_one_alone_can_have(draft):
+    elif _has_exclusive_resources(draft):
         spec["strategy"] = {"type": "Recreate"}
     if depends_on_rules(template["spec"]):  # every cluster has these rules
         draft.notes[CHOSEN_RULES] = VEIL
@@ -197,7 +208,7 @@ def _finished(draft: ServiceDraft) -> list[Converted]:
     return [*files, Converted(manifest, tuple(draft.remarks))]
 
 
-def _has_what_one_alone_can_have(draft: ServiceDraft) -> bool:
-    """True if it has a port of its node, or files that two versions of a program would spoil together."""
+def _has_exclusive_resources(draft: ServiceDraft) -> bool:
+    """True if the service has a host port, or a claim whose files two versions of a program could corrupt together."""
     ports, volumes = draft.container.get("ports", ()), draft.pod.get("volumes", ())
     return any("hostPort" in port for port in ports) or any("persistentVolumeClaim" in volume for volume in volumes)

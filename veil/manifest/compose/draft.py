@@ -12,7 +12,7 @@ class Program(bytes):
 
 
 Found = bytes | Mapping[str, bytes] | None
-"""A path leads to a file's content, to the files of a directory by their paths in it, or to nothing."""
+"""This is what a path leads to: a file's content, a directory's files by their relative paths, or nothing."""
 
 
 @dataclass
@@ -46,10 +46,10 @@ class ServiceDraft:
     pod: Obj = field(default_factory=dict)
     spec: Obj = field(default_factory=dict)
     open_ports: list[Obj] = field(default_factory=list)
-    """Clients outside reach these ports, written as a Service has them."""
+    """Clients outside reach these ports. They have the form of a Service's ports."""
     files: dict[str, bytes] = field(default_factory=dict)
     has_name_that_stays: bool = False
-    """True if its programs know themselves by the same name after each change."""
+    """True if the service needs a hostname that stays the same after each change."""
     notes: dict[str, str] = field(default_factory=dict)
     """The workload gets these annotations."""
     remarks: list[str] = field(default_factory=list)

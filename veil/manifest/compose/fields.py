@@ -14,24 +14,24 @@ from veil.types import Obj
 
 
 def _environment(draft: ServiceDraft, value: Any) -> None:
-    known = {one["name"]: one for one in draft.container.get("env", ())}
-    for name, given in pairs(value):
-        found = draft.project.variables.get(name) if given is None else given
-        if found is None:
+    env_by_name = {variable["name"]: variable for variable in draft.container.get("env", ())}
+    for name, own_value in pairs(value):
+        final_value = draft.project.variables.get(name) if own_value is None else own_value
+        if final_value is None:
             draft.remarks.append(f"environment: {name} is not set here, and left out")
         else:
-            known[name] = {"name": name, "value": as_it_is(found)}
-    draft.container["env"] = list(known.values())
+            env_by_name[name] = {"name": name, "value": as_it_is(final_value)}
+    draft.container["env"] = list(env_by_name.values())
 
 
 def _env_file(draft: ServiceDraft, value: Any) -> None:
-    for one in value if isinstance(value, list) else [value]:
-        path = text(one["path"] if isinstance(one, dict) else one)
+    for entry in value if isinstance(value, list) else [value]:
+        path = text(entry["path"] if isinstance(entry, dict) else entry)
         content = draft.project.look(path)
         if not isinstance(content, bytes):
             draft.remarks.append(f"env_file: there is no {path}")
             continue
-        if isinstance(one, dict) and one.get("format") == "raw":
+        if isinstance(entry, dict) and entry.get("format") == "raw":
             lines = (line for line in content.decode(errors="replace").splitlines() if line and not line.startswith("#"))
             _environment(draft, list(lines))
             continue
@@ -47,13 +47,13 @@ def _env_file(draft: ServiceDraft, value: Any) -> None:
 
 
 def _restart(draft: ServiceDraft, value: Any) -> None:
-    """Remarks on other policies than ``always``: a container that ends is always started again."""
+    """Warns of a policy that would leave the container stopped: Veil always restarts a container that ends."""
     if text(value).partition(":")[0] in ("no", "false", "on-failure") and draft.name not in map(dns_name, draft.project.awaited):
         draft.remarks.append("restart: Veil restarts it whenever it ends; make it a Job to run it once")
 
 
 def _entrypoint(draft: ServiceDraft, value: Any) -> None:
-    """Sets the command; an empty entrypoint takes the image's away. Raises ValueError where nothing is left to run."""
+    """Sets the command; an empty entrypoint removes the image's own. Raises ValueError where nothing is left to run."""
     command = words(draft.service.get("command") or ())
     if not value and not command:
         raise ValueError(
@@ -64,30 +64,30 @@ def _entrypoint(draft: ServiceDraft, value: Any) -> None:
 
 def _command(draft: ServiceDraft, value: Any) -> None:
     if draft.service.get("entrypoint") in ("", []):
-        return  # it is what runs
+        return  # _entrypoint has made it the container's command
     if value:
         draft.container["args"] = _escaped(value)
     elif "entrypoint" not in draft.service:
         draft.remarks.append("command: the image's own command stays; set an entrypoint to replace it")
 
 
-def _kept(kind: str, folder: str) -> Callable[[ServiceDraft, Any], None]:
-    """Returns the translation of the secrets or configs of the whole file that a service names."""
+def _mount_top_level(kind: str, folder: str) -> Callable[[ServiceDraft, Any], None]:
+    """Returns the function that mounts the file's top-level secrets or configs that a service names."""
 
     def apply(draft: ServiceDraft, value: Any) -> None:
         plural = f"{kind.lower().replace('map', '')}s"
-        for one in value:
-            source = text(one["source"] if isinstance(one, dict) else one)
-            target = text(one.get("target")) if isinstance(one, dict) else ""
-            name, said = dns_name(source), (draft.project.document.get(plural) or {}).get(source) or {}
-            content = _content(draft, said)
+        for entry in value:
+            source = text(entry["source"] if isinstance(entry, dict) else entry)
+            target = text(entry.get("target")) if isinstance(entry, dict) else ""
+            name, definition = dns_name(source), (draft.project.document.get(plural) or {}).get(source) or {}
+            content = _content(draft, definition)
             if content is None:
                 draft.remarks.append(f"{plural}: make the {kind} {name} with the key {source} first")
             else:
                 check_size(source, content)
                 data = {source: base64.b64encode(content).decode() if kind == "Secret" else content.decode()}
-                made = {"apiVersion": "v1", "kind": kind, "metadata": {"name": name}, "data": data}
-                draft.project.shared[f"{kind}/{name}"] = made
+                manifest = {"apiVersion": "v1", "kind": kind, "metadata": {"name": name}, "data": data}
+                draft.project.shared[f"{kind}/{name}"] = manifest
             path = target if target.startswith("/") else folder + (target or source)
             volume = {"secret": {"secretName": name}} if kind == "Secret" else {"configMap": {"name": name}}
             draft.mount({"name": f"{kind.lower()}-{name}"[:63], **volume}, path, subPath=source, readOnly=True)
@@ -95,13 +95,13 @@ def _kept(kind: str, folder: str) -> Callable[[ServiceDraft, Any], None]:
     return apply
 
 
-def _content(draft: ServiceDraft, said: Obj) -> bytes | None:
-    if "content" in said:
-        return text(said["content"]).encode()
-    if "environment" in said:
-        found = draft.project.variables.get(text(said["environment"]))
-        return None if found is None else found.encode()
-    content = draft.project.look(text(said["file"])) if "file" in said else None
+def _content(draft: ServiceDraft, definition: Obj) -> bytes | None:
+    if "content" in definition:
+        return text(definition["content"]).encode()
+    if "environment" in definition:
+        variable_value = draft.project.variables.get(text(definition["environment"]))
+        return None if variable_value is None else variable_value.encode()
+    content = draft.project.look(text(definition["file"])) if "file" in definition else None
     return content if isinstance(content, bytes) else None
 
 
@@ -110,31 +110,37 @@ def _shm_size(draft: ServiceDraft, value: Any) -> None:
 
 
 def _healthcheck(draft: ServiceDraft, value: Obj) -> None:
-    """``start_period`` has no equal and needs none: failures stop nothing, and the first success counts."""
+    """Translates a health check to a readiness probe.
+
+    ``start_period`` needs no equivalent: failures stop nothing, and the first success counts.
+    """
     test = value.get("test")
-    command = ["CMD-SHELL", test] if isinstance(test, str) else [text(one) for one in test or ()]
+    command = ["CMD-SHELL", test] if isinstance(test, str) else [text(word) for word in test or ()]
     if value.get("disable") or not command or command[0] == "NONE":
         return
-    asked = command[1:] if command[0] == "CMD" else ["/bin/sh", "-c", *command[1:]]
-    probe: Obj = {"exec": {"command": asked}}
+    probe_command = command[1:] if command[0] == "CMD" else ["/bin/sh", "-c", *command[1:]]
+    probe: Obj = {"exec": {"command": probe_command}}
     for key, name in (("interval", "periodSeconds"), ("timeout", "timeoutSeconds")):
-        said = value.get(key, 0)
-        probe[name] = seconds(said) if text(said) not in ("0", "0s") else HEALTH_DEFAULT_S
+        duration = value.get(key, 0)
+        probe[name] = seconds(duration) if text(duration) not in ("0", "0s") else HEALTH_DEFAULT_S
     if "retries" in value:
         probe["failureThreshold"] = int(value["retries"])
     draft.container["readinessProbe"] = probe
 
 
 def _deploy(draft: ServiceDraft, value: Obj) -> None:
-    for key, one in value.items():
-        if one in (None, {}, []):  # `docker compose config` writes them out
+    for key, setting in value.items():
+        if setting in (None, {}, []):  # `docker compose config` writes them out
             continue
         if key == "replicas":
-            draft.spec["replicas"] = int(one)
+            draft.spec["replicas"] = int(setting)
         elif key == "resources":
-            for kind, figures in (("limits", one.get("limits") or {}), ("requests", one.get("reservations") or {})):
+            for kind, figures in (("limits", setting.get("limits") or {}), ("requests", setting.get("reservations") or {})):
                 _figures(draft, kind, figures)
-        elif key not in ("restart_policy", "update_config", "rollback_config", "labels", "endpoint_mode") and one != "replicated":
+        elif (
+            key not in ("restart_policy", "update_config", "rollback_config", "labels", "endpoint_mode")
+            and setting != "replicated"
+        ):
             draft.remarks.append(f"deploy.{key}: {WITHOUT.get(f'deploy.{key}', 'Veil has no equivalent')}")
 
 
@@ -156,7 +162,7 @@ def _figures(draft: ServiceDraft, kind: str, figures: Obj) -> None:
 
 def _user(draft: ServiceDraft, value: Any) -> None:
     numbers = text(value).split(":")
-    if not all(one.isdecimal() for one in numbers):
+    if not all(number.isdecimal() for number in numbers):
         draft.remarks.append(f"user: {text(value)} is left out; write its number as runAsUser")
         return
     context = draft.container.setdefault("securityContext", {})
@@ -165,7 +171,7 @@ def _user(draft: ServiceDraft, value: Any) -> None:
 
 def _capabilities(kind: str) -> Callable[[ServiceDraft, Any], None]:
     def apply(draft: ServiceDraft, value: Any) -> None:
-        names = [text(one).removeprefix("CAP_") for one in value]
+        names = [text(capability).removeprefix("CAP_") for capability in value]
         draft.container.setdefault("securityContext", {}).setdefault("capabilities", {})[kind] = names
 
     return apply
@@ -176,7 +182,7 @@ def _read_only(draft: ServiceDraft, value: Any) -> None:
         draft.container.setdefault("securityContext", {})["readOnlyRootFilesystem"] = True
 
 
-def _of_the_machine(field: str, setting: str) -> Callable[[ServiceDraft, Any], None]:
+def _host_namespace(field: str, setting: str) -> Callable[[ServiceDraft, Any], None]:
     def apply(draft: ServiceDraft, value: Any) -> None:
         name = field.removeprefix("host").lower()
         if value == "host":
@@ -189,11 +195,11 @@ def _of_the_machine(field: str, setting: str) -> Callable[[ServiceDraft, Any], N
 
 
 def _extra_hosts(draft: ServiceDraft, value: Any) -> None:
-    found = extra_hosts(value)
-    if names := found.pop("host-gateway", []):
+    names_by_address = extra_hosts(value)
+    if names := names_by_address.pop("host-gateway", []):
         draft.remarks.append(f"extra_hosts: {', '.join(names)} left out; a container reaches nothing of its machine")
-    if found:
-        draft.pod["hostAliases"] = [{"ip": address, "hostnames": names} for address, names in found.items()]
+    if names_by_address:
+        draft.pod["hostAliases"] = [{"ip": address, "hostnames": names} for address, names in names_by_address.items()]
 
 
 def _dns(name: str, of: Callable[[Any], Any] = words) -> Callable[[ServiceDraft, Any], None]:
@@ -225,7 +231,7 @@ def _hostname(draft: ServiceDraft, value: Any) -> None:
 
 
 def _into(*path: str, of: Callable[[Any], Any] = text) -> Callable[[ServiceDraft, Any], None]:
-    """Returns the translation of a field that only has another name."""
+    """Returns the function that copies a field to ``path`` in the draft, converted by ``of``."""
 
     def apply(draft: ServiceDraft, value: Any) -> None:
         part = getattr(draft, path[0])
@@ -251,8 +257,8 @@ FIELDS: Mapping[str, Callable[[ServiceDraft, Any], None]] = {
     "ports": ports,
     "volumes": volumes,
     "volumes_from": volumes_from,
-    "secrets": _kept("Secret", "/run/secrets/"),
-    "configs": _kept("ConfigMap", "/"),
+    "secrets": _mount_top_level("Secret", "/run/secrets/"),
+    "configs": _mount_top_level("ConfigMap", "/"),
     "tmpfs": tmpfs,
     "shm_size": _shm_size,
     "healthcheck": _healthcheck,
@@ -267,8 +273,8 @@ FIELDS: Mapping[str, Callable[[ServiceDraft, Any], None]] = {
     "read_only": _read_only,
     "network_mode": network_mode,
     "networks": networks,
-    "pid": _of_the_machine("hostPID", "VEIL_HOST_PID"),
-    "ipc": _of_the_machine("hostIPC", "VEIL_HOST_IPC"),
+    "pid": _host_namespace("hostPID", "VEIL_HOST_PID"),
+    "ipc": _host_namespace("hostIPC", "VEIL_HOST_IPC"),
     "extra_hosts": _extra_hosts,
     "dns": _dns("nameservers"),
     "dns_search": _dns("searches"),
@@ -282,10 +288,10 @@ FIELDS: Mapping[str, Callable[[ServiceDraft, Any], None]] = {
 ORDER = {name: place for place, name in enumerate(FIELDS)}
 
 HEALTH_DEFAULT_S = 30
-"""Docker takes this for a health check that names no interval or no timeout. A probe's would be 1 s for an answer."""
+"""Docker uses this for a health check that names no interval or no timeout. A probe's default timeout would be only 1 s."""
 
 NEEDLESS = ("profiles", "expose", "init", "tty", "stdin_open", "logging", "platform", "pull_policy")
-"""These fields ask for what is so anyway, as services find each other at any port, or they are read for the whole file."""
+"""These fields need no translation: Veil does that anyway (services reach each other at any port), or reads them file-wide."""
 
 WITHOUT = {
     "privileged": "no container is privileged; request what it needs as capabilities",
@@ -294,4 +300,4 @@ WITHOUT = {
     "deploy.mode": "write a DaemonSet for one on each node, or a Job for work that ends",
     "deploy.placement": "choose nodes by nodeSelector",
 }
-"""Maps each field that has no equal to what the author can do instead."""
+"""Maps each field that has no equivalent to what the author can do instead."""

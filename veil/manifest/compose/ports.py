@@ -1,7 +1,7 @@
 """Converts the ports that a compose file publishes.
 
 Services reach each other at any port, as in Docker, because containers list none. What is published is a Service of type
-LoadBalancer. Datagrams cannot come in there, so that their ports are listed as ports of the node, and others close.
+LoadBalancer. That accepts no UDP, so UDP ports become host ports. The container then lists its ports, which closes all others.
 """
 
 from ipaddress import ip_address
@@ -13,15 +13,15 @@ from veil.types import Obj
 
 
 def ports(draft: ServiceDraft, value: Any) -> None:
-    """Translates ``ports``. Raises ValueError for what is no port."""
+    """Translates ``ports``. Raises ValueError for an entry that is not a port."""
     if text(draft.service.get("network_mode")) in ("host", "none"):
         return
-    found = [port for one in value for port in ports_of(one)]
-    if anyhow := [str(port.inside) for port in found if not port.outside]:
+    all_ports = [port for entry in value for port in ports_of(entry)]
+    if closed := [str(port.inside) for port in all_ports if not port.outside]:
         draft.remarks.append(
-            f"ports: closed outside, as no port of the machine is named: {', '.join(anyhow)}; 8080:{anyhow[0]} names one"
+            f"ports: closed outside, as no port of the machine is named: {', '.join(closed)}; 8080:{closed[0]} names one"
         )
-    for port in (port for port in found if port.outside):
+    for port in (port for port in all_ports if port.outside):
         if not _is_everywhere(port):
             draft.remarks.append(
                 f"ports: {port.inside} is closed outside: a node would open it on all addresses, not on {port.address} alone. "
@@ -29,11 +29,13 @@ def ports(draft: ServiceDraft, value: Any) -> None:
             )
         elif port.protocol == "TCP":
             draft.open_ports.append({"name": f"p{port.outside}", "port": port.outside, "targetPort": port.inside})
-    if datagrams := [port for port in found if port.protocol == "UDP" and port.outside and _is_everywhere(port)]:
-        listed = [{"containerPort": port.inside, "hostPort": port.outside, "protocol": "UDP"} for port in datagrams]
-        inside = {port.inside for port in found if port.protocol == "TCP"}
-        inside |= {port.inside for one in draft.service.get("expose") or () for port in ports_of(one) if port.protocol == "TCP"}
-        draft.container["ports"] = [*listed, *({"containerPort": port} for port in sorted(inside))]
+    if udp_ports := [port for port in all_ports if port.protocol == "UDP" and port.outside and _is_everywhere(port)]:
+        host_ports = [{"containerPort": port.inside, "hostPort": port.outside, "protocol": "UDP"} for port in udp_ports]
+        tcp_ports = {port.inside for port in all_ports if port.protocol == "TCP"}
+        tcp_ports |= {
+            port.inside for entry in draft.service.get("expose") or () for port in ports_of(entry) if port.protocol == "TCP"
+        }
+        draft.container["ports"] = [*host_ports, *({"containerPort": port} for port in sorted(tcp_ports))]
         draft.remarks.append(
             "ports: as UDP is published, other services reach only the ports that this file lists; add what they need"
         )
@@ -44,8 +46,10 @@ def _is_everywhere(port: Port) -> bool:
 
 
 def published(name: str, open_ports: list[Obj]) -> Obj:
-    """Returns the Service that opens ports to clients outside. It has another name than the workload, whose own leads to all
-    ports."""
+    """Returns the Service that opens ports to clients outside.
+
+    Its name differs from the workload's, because that name leads to all ports.
+    """
     return {
         "apiVersion": "v1",
         "kind": "Service",

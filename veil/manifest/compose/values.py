@@ -24,7 +24,7 @@ _PORT = re.compile(
 
 def words(value: Any) -> list[str]:
     """Returns the words of a command that is a list, or splits a text as a shell would."""
-    return shlex.split(value) if isinstance(value, str) else [text(one) for one in value]
+    return shlex.split(value) if isinstance(value, str) else [text(word) for word in value]
 
 
 def as_it_is(value: str) -> str:
@@ -33,7 +33,7 @@ def as_it_is(value: str) -> str:
 
 
 def text(value: Any) -> str:
-    """Returns a plain value as it was meant."""
+    """Returns a single YAML value as text: ``true`` for True, empty for None. Raises ValueError for a list or a mapping."""
     if isinstance(value, dict | list):
         raise ValueError("a list or a mapping, where one value should be")
     return str(value).lower() if isinstance(value, bool) else "" if value is None else str(value)
@@ -47,11 +47,11 @@ def is_true(value: Any) -> bool:
 def pairs(value: Any) -> Iterator[tuple[str, str | None]]:
     """Yields names and values of a mapping, or of a list of ``NAME=VALUE``. A name alone has the value None."""
     if isinstance(value, dict):
-        for name, one in value.items():
-            yield name, None if one is None else text(one)
+        for name, entry in value.items():
+            yield name, None if entry is None else text(entry)
         return
-    for one in value:
-        name, equals, rest = text(one).partition("=")
+    for entry in value:
+        name, equals, rest = text(entry).partition("=")
         yield name, rest if equals else None
 
 
@@ -92,11 +92,12 @@ def ports_of(value: Any) -> list[Port]:
         if match is None:
             raise ValueError(f"{value!r} is not a port: for example 8080:80")
         protocol, address, outside, inside = match["protocol"] or "tcp", match["ip"] or "", match["host"] or "", match["inside"]
-    within, without = _range(inside), _range(outside) if outside else []
-    if without and len(within) > 1 and len(without) != len(within):
+    inside_ports, outside_ports = _range(inside), _range(outside) if outside else []
+    if outside_ports and len(inside_ports) > 1 and len(outside_ports) != len(inside_ports):
         raise ValueError(f"{value!r}: the outside and inside ranges must have the same length")
     return [
-        Port(port, without[index] if without else 0, protocol.upper(), address.strip("[]")) for index, port in enumerate(within)
+        Port(port, outside_ports[index] if outside_ports else 0, protocol.upper(), address.strip("[]"))
+        for index, port in enumerate(inside_ports)
     ]
 
 
@@ -112,14 +113,14 @@ def dns_name(name: str) -> str:
 
 def extra_hosts(value: Any) -> dict[str, list[str]]:
     """Returns host names by their address; each entry is written as ``NAME=ADDRESS`` or ``NAME:ADDRESS``."""
-    given = value.items() if isinstance(value, dict) else (re.split("[=:]", text(one), maxsplit=1) for one in value)
-    found: dict[str, list[str]] = {}
-    for name, address in given:
-        found.setdefault(text(address).strip("[]"), []).append(name)
-    return found
+    entries = value.items() if isinstance(value, dict) else (re.split("[=:]", text(entry), maxsplit=1) for entry in value)
+    names_by_address: dict[str, list[str]] = {}
+    for name, address in entries:
+        names_by_address.setdefault(text(address).strip("[]"), []).append(name)
+    return names_by_address
 
 
 def dns_options(value: Any) -> list[Obj]:
     """Converts ``dns_opt``, whose entries are ``NAME`` or ``NAME:VALUE``."""
-    parted = (text(one).partition(":") for one in value)
-    return [{"name": name, **({"value": said} if colon else {})} for name, colon, said in parted]
+    options = (text(option).partition(":") for option in value)
+    return [{"name": name, **({"value": option_value} if colon else {})} for name, colon, option_value in options]

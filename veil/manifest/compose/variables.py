@@ -11,35 +11,42 @@ _VARIABLE = re.compile(
     re.ASCII,
 )
 _NAME = re.compile(r"\s*(?:export\s+)?([\w.\[\]-]+)[^\S\n]*(?:[=:][^\S\n]*|(?=\n|\Z))")
-"""Matches a name and what stands before its value. ``NAME: VALUE`` is taken as well, and a name alone has the environment's
-value."""
-_NOTHING = re.compile(r"\s*(?:#[^\n]*)?(?:\n|\Z)")
+"""Matches a name and what stands before its value.
+
+``NAME: VALUE`` is accepted as well, and a name alone gets the environment's value.
+"""
+_BLANK_LINE = re.compile(r"\s*(?:#[^\n]*)?(?:\n|\Z)")
 _QUOTED = re.compile(r"""(["'])((?:\\.|(?!\1)[^\\])*)\1[^\n]*""", re.DOTALL)
 """A quoted value may have several lines. What follows on the last one is a comment."""
 _PLAIN = re.compile(r"(?:(?!\s#)[^\n])*")
 _ESCAPE = re.compile(r"\\(.)", re.DOTALL)
-_MEANT = {"n": "\n", "r": "\r", "t": "\t", "a": "\a", "b": "\b", "f": "\f", "v": "\v", "$": "$$", '"': '"', "\\": "\\"}
-"""Maps each escape in double quotes to what it means. A dollar stays one: two of them stand for it."""
+_ESCAPES = {"n": "\n", "r": "\r", "t": "\t", "a": "\a", "b": "\b", "f": "\f", "v": "\v", "$": "$$", '"': '"', "\\": "\\"}
+"""Maps each escape in double quotes to what it means.
+
+An escaped dollar becomes ``$$``, which :func:`filled` reads as one dollar.
+"""
 
 
 def filled(text: str, variables: Mapping[str, str], unset: set[str]) -> str:
-    """Returns ``text`` with its variables replaced. Variables that are not set are empty, and put into ``unset``. Raises
-    ValueError for what has to be set."""
+    """Returns ``text`` with its variables replaced.
+
+    A variable that is not set is empty, and put into ``unset``. Raises ValueError if a required variable is not set.
+    """
 
     def value(match: re.Match[str]) -> str:
         if match["escaped"]:
             return "$"
-        name, how, other = match["plain"] or match["name"], match["how"] or "", match["other"] or ""
-        found = variables.get(name)
-        is_there = bool(found) if how.startswith(":") else found is not None
-        if how.endswith("+"):
-            return filled(other, variables, unset) if is_there else ""
-        if is_there:
-            return found or ""
-        if how.endswith("-"):
-            return filled(other, variables, unset)
-        if how.endswith("?"):
-            raise ValueError(f"the variable {name} has to be set: {other}")
+        name, operator, operand = match["plain"] or match["name"], match["how"] or "", match["other"] or ""
+        current = variables.get(name)
+        is_set = bool(current) if operator.startswith(":") else current is not None
+        if operator.endswith("+"):
+            return filled(operand, variables, unset) if is_set else ""
+        if is_set:
+            return current or ""
+        if operator.endswith("-"):
+            return filled(operand, variables, unset)
+        if operator.endswith("?"):
+            raise ValueError(f"the variable {name} has to be set: {operand}")
         unset.add(name)
         return ""
 
@@ -47,14 +54,17 @@ def filled(text: str, variables: Mapping[str, str], unset: set[str]) -> str:
 
 
 def variables_of(content: str, environment: Mapping[str, str], unset: set[str]) -> dict[str, str]:
-    """Returns the variables of a file such as ``.env``. A variable that a value names is looked up in ``environment`` first, then
-    in the lines before; unknown names are put into ``unset``. Raises ValueError, with the line, for a malformed file."""
-    found: dict[str, str] = {}
+    """Returns the variables of a file such as ``.env``.
+
+    A variable that a value names is looked up in ``environment`` first, then in the lines before; unknown names are put into
+    ``unset``. Raises ValueError, with the line, for a malformed file.
+    """
+    variables: dict[str, str] = {}
     content = content.replace("\r\n", "\n")
     at = 0
     while at < len(content):
-        if nothing := _NOTHING.match(content, at):
-            at = nothing.end()
+        if blank := _BLANK_LINE.match(content, at):
+            at = blank.end()
             continue
         line = content.count("\n", 0, at) + 1
         name = _NAME.match(content, at)
@@ -63,7 +73,7 @@ def variables_of(content: str, environment: Mapping[str, str], unset: set[str]) 
         at = name.end()
         if name[0].rstrip()[-1] not in "=:":
             if name[1] in environment:
-                found[name[1]] = environment[name[1]]
+                variables[name[1]] = environment[name[1]]
             continue
         value = _QUOTED.match(content, at)
         if value is None and content[at : at + 1] in ('"', "'"):
@@ -71,15 +81,15 @@ def variables_of(content: str, environment: Mapping[str, str], unset: set[str]) 
         value = value or _PLAIN.match(content, at)
         assert value is not None
         at = value.end()
-        found[name[1]] = _meant(value, {**found, **environment}, unset)
-    return found
+        variables[name[1]] = _value_of(value, {**variables, **environment}, unset)
+    return variables
 
 
-def _meant(value: re.Match[str], known: Mapping[str, str], unset: set[str]) -> str:
-    """Returns the text that a match of _QUOTED means, or one of _PLAIN, which has no groups."""
+def _value_of(value: re.Match[str], known: Mapping[str, str], unset: set[str]) -> str:
+    """Returns the value that a match of _QUOTED or _PLAIN stands for, with its escapes and variables replaced."""
     if value.re is _PLAIN:
         text = value[0].strip()
         return filled("" if text.startswith("#") else text.replace("\\$", "$$"), known, unset)
     if value[1] == "'":
         return value[2].replace("\\'", "'")
-    return filled(_ESCAPE.sub(lambda match: _MEANT.get(match[1], match[0]), value[2]), known, unset)
+    return filled(_ESCAPE.sub(lambda match: _ESCAPES.get(match[1], match[0]), value[2]), known, unset)

@@ -1,6 +1,6 @@
-"""Converts what a service of a compose file mounts: to claims for what it writes, to ConfigMaps for files that travel along.
+"""Converts what a service of a compose file mounts: to claims for what it writes, to ConfigMaps for files that it only reads.
 
-What would be empty, or gone with the next change, is refused.
+A mount is refused if it would be empty, or lose its data with the next change.
 """
 
 import re
@@ -20,14 +20,14 @@ CONTENT_MAX_BYTES = 200 * 1024
 """One mounted file may be this large: all files that a template names have to fit into the template."""
 
 FILES_MAX = 100
-"""A folder that travels along may have this many files."""
+"""A folder that is copied into a ConfigMap may have this many files."""
 
 PROGRAM_MODE = 0o555
 
-_NO_KEY = re.compile(r"[^-._a-zA-Z0-9]")
+_NOT_IN_KEYS = re.compile(r"[^-._a-zA-Z0-9]")
 """Matches the characters that names of files may have, and keys of ConfigMaps may not."""
 
-_OF_THE_MACHINE = (
+_MACHINE_PATHS = (
     *("/dev", "/proc", "/sys", "/run", "/var/run", "/tmp/.X11-unix"),  # noqa: S108
     *("/etc/localtime", "/etc/timezone", "/etc/machine-id"),
 )
@@ -45,14 +45,14 @@ class _Mount(NamedTuple):
     """Names a folder of a named volume that is mounted instead of the whole."""
 
 
-def _mount_of(one: Any) -> _Mount:
-    if isinstance(one, dict):
-        kind, source, target = text(one.get("type", "volume")), text(one.get("source")), text(one["target"])
-        return _Mount(kind, source, target, is_true(one.get("read_only")), text((one.get("volume") or {}).get("subpath")))
-    source, _, rest = text(one).partition(":")
+def _mount_of(entry: Any) -> _Mount:
+    if isinstance(entry, dict):
+        kind, source, target = text(entry.get("type", "volume")), text(entry.get("source")), text(entry["target"])
+        return _Mount(kind, source, target, is_true(entry.get("read_only")), text((entry.get("volume") or {}).get("subpath")))
+    source, _, rest = text(entry).partition(":")
     target, _, options = rest.partition(":")
     if rest and not source:
-        raise ValueError(f"{text(one)} names no volume: is a variable of it not set?")
+        raise ValueError(f"{text(entry)} names no volume: is a variable of it not set?")
     source, target = (source, target) if rest else ("", source)
     kind = "bind" if source.startswith((".", "/", "~")) else "volume"
     return _Mount(kind, source, target, "ro" in options.split(","), "")
@@ -82,18 +82,18 @@ def volumes_from(draft: ServiceDraft, value: Any) -> None:
 
 
 def tmpfs(draft: ServiceDraft, value: Any) -> None:
-    for one in value if isinstance(value, list) else [value]:
-        path = text(one).split(":", 1)[0]
+    for entry in value if isinstance(value, list) else [value]:
+        path = text(entry).split(":", 1)[0]
         draft.mount({"name": f"memory-{len(draft.pod.get('volumes', ()))}", "emptyDir": {"medium": "Memory"}}, path)
 
 
 def _volume(draft: ServiceDraft, mount: _Mount) -> None:
     """Mounts a named volume, or one that Docker keeps for this service alone."""
-    said = (draft.project.document.get("volumes") or {}).get(mount.source) or {}
-    options = said.get("driver_opts") or {}
+    definition = (draft.project.document.get("volumes") or {}).get(mount.source) or {}
+    options = definition.get("driver_opts") or {}
     device, kind = text(options.get("device")), text(options.get("type"))
-    if isinstance(said.get("external"), dict) or is_true(said.get("external")):
-        _existing(draft, mount, said)
+    if isinstance(definition.get("external"), dict) or is_true(definition.get("external")):
+        _existing(draft, mount, definition)
     elif kind == "tmpfs":
         tmpfs(draft, mount.target)
     elif device and kind in ("", "none") and "bind" in text(options.get("o")).split(","):
@@ -103,20 +103,22 @@ def _volume(draft: ServiceDraft, mount: _Mount) -> None:
             f"{mount.source}: its data is at {device} ({kind}): mount that on a node, and name it in a volume nfs or hostPath"
         )
     else:
-        source = _first_alias(draft, said) or mount.source or f"{draft.name}{mount.target}"
+        source = _first_alias(draft, definition) or mount.source or f"{draft.name}{mount.target}"
         _claim(draft, source, mount.target, read_only=mount.read_only, part=mount.part, storage_class=IMAGE_FILES)
 
 
-def _first_alias(draft: ServiceDraft, said: Obj) -> str:
+def _first_alias(draft: ServiceDraft, definition: Obj) -> str:
     """Returns the first volume with the same ``name``, if it has one: for Docker they are one volume."""
     declared = (draft.project.document.get("volumes") or {}).items()
-    return next((key for key, one in declared if said.get("name") and (one or {}).get("name") == said["name"]), "")
+    return next(
+        (key for key, other in declared if definition.get("name") and (other or {}).get("name") == definition["name"]), ""
+    )
 
 
-def _existing(draft: ServiceDraft, mount: _Mount, said: Obj) -> None:
+def _existing(draft: ServiceDraft, mount: _Mount, definition: Obj) -> None:
     """Mounts an external volume. Docker never creates one, so it gets no claim: a new one would be empty."""
-    named = said["external"] if isinstance(said["external"], dict) else {}
-    source = text(said.get("name") or named.get("name") or mount.source)
+    external = definition["external"] if isinstance(definition["external"], dict) else {}
+    source = text(definition.get("name") or external.get("name") or mount.source)
     name = _claim_name(draft, dns_name(source), f"the external volume {source}")
     draft.remarks.append(
         f"{source}: is external, so no claim is made for it; {draft.name} waits for a {CLAIM} {name}. "
@@ -145,32 +147,32 @@ def _claim(
 
 
 def _mount_claim(draft: ServiceDraft, name: str, target: str, *, read_only: bool, part: str) -> None:
-    more = {**({"subPath": part} if part else {}), **({"readOnly": True} if read_only else {})}
-    draft.mount({"name": name, "persistentVolumeClaim": {"claimName": name}}, target, **more)
+    options = {**({"subPath": part} if part else {}), **({"readOnly": True} if read_only else {})}
+    draft.mount({"name": name, "persistentVolumeClaim": {"claimName": name}}, target, **options)
 
 
 def _bind(draft: ServiceDraft, source: str, target: str, *, read_only: bool) -> None:
     source = _beside(source, draft.project.folder)
-    if any(source == one or source.startswith(f"{one}/") for one in _OF_THE_MACHINE):
+    if any(source == machine_path or source.startswith(f"{machine_path}/") for machine_path in _MACHINE_PATHS):
         draft.remarks.append(f"{source}: left out, since it belongs to one machine")
         return
-    found = draft.project.look(source)
-    if isinstance(found, bytes):
-        _file(draft, target, found)
+    contents = draft.project.look(source)
+    if isinstance(contents, bytes):
+        _file(draft, target, contents)
         if not read_only:
             draft.remarks.append(f"{source}: {draft.name} can only read it; what it writes has to be in a folder")
-    elif found is None and _is_called_as_a_file(source) and _is_called_as_a_file(target):
+    elif contents is None and _looks_like_a_file(source) and _looks_like_a_file(target):
         draft.remarks.append(f"{source}: left out, since it does not exist")
     elif not read_only:
         _folder(draft, source, target)
-        if found:
+        if contents:
             draft.remarks.append(f"{source}: its contents are not copied; use `veil cp`")
     elif source in draft.project.written:
         _claim(draft, f"folder-{source}", target, read_only=True)
-    elif found:
-        if len(found) > FILES_MAX:
+    elif contents:
+        if len(contents) > FILES_MAX:
             raise ValueError(f"{source} has more than {FILES_MAX} files, and would be missing: copy it into a named volume")
-        for name, content in found.items():
+        for name, content in contents.items():
             _file(draft, f"{target.rstrip('/')}/{name}", content)
     elif source.startswith(("/", "~")):
         raise ValueError(
@@ -181,7 +183,7 @@ def _bind(draft: ServiceDraft, source: str, target: str, *, read_only: bool) -> 
         draft.remarks.append(f"{source}: left out, since it does not exist")
 
 
-def _is_called_as_a_file(path: str) -> bool:
+def _looks_like_a_file(path: str) -> bool:
     """True if the name looks like a file's: ``conf.d`` and ``.data`` are folders."""
     name = path.rsplit("/", 1)[-1].lstrip(".")
     return "." in name and not name.endswith(".d")
@@ -208,7 +210,7 @@ def _folder(draft: ServiceDraft, source: str, target: str) -> None:
 
 def _file(draft: ServiceDraft, path: str, content: bytes) -> None:
     check_size(path, content)
-    name = _NO_KEY.sub("-", path.rsplit("/", 1)[-1])
+    name = _NOT_IN_KEYS.sub("-", path.rsplit("/", 1)[-1])
     key = name
     while key in draft.files:
         key = f"{len(draft.files)}-{key}"

@@ -1,1 +1,1 @@
-"""Each input that Kubernetes knows is honoured, named in a warning, or refused."""
+"""Decides the *fate* of each input that Kubernetes knows: Veil honours it, ignores it with a warning, or refuses it."""

@@ -16,7 +16,7 @@ from veil.types import Obj
 
 
 class Treatment(Enum):
-    """Says what becomes of a value that is not usual."""
+    """Says what becomes of a value that is not among its field's ``usual`` ones."""
 
     IGNORED = auto()
     """Veil keeps the value, and warns."""
@@ -29,20 +29,20 @@ class Treatment(Enum):
 
 
 class Fate(NamedTuple):
-    """Holds why a field is not honoured and, where it is refused, the way out."""
+    """Holds why a field is not honoured and, where it is refused, what the author can do instead."""
 
     treatment: Treatment
     why: str
     usual: tuple[Any, ...] | Callable[[Any, Obj], bool] = ()
-    """These values need no word: Kubernetes' default, or what Veil does anyway. A function also gets the fields beside."""
+    """These values need no warning: Kubernetes' default, or what Veil does anyway. A function also gets the sibling fields."""
 
     def is_usual(self, value: Any, beside: Obj) -> bool:
-        """True if the value asks for nothing, or for what is so anyway."""
+        """True if the value asks for nothing, or for what Veil does anyway."""
         return value in (None, "", [], {}) or (self.usual(value, beside) if callable(self.usual) else value in self.usual)
 
 
 def always(value: Any, beside: Obj) -> bool:
-    """Every value of such a field is usual."""
+    """Returns True. It is the ``usual`` of a field for which no value needs a warning."""
     return True
 
 
@@ -61,7 +61,7 @@ def _is_without_host_network(policy: Any, pod: Obj) -> bool:
 NEEDS_KUBERNETES = (
     "run the program that needs it in your own Kubernetes, which can drive Veil by a kubeconfig, or have Veil as a node"
 )
-"""The way out for what needs the whole API of Kubernetes."""
+"""Messages give this advice for what needs the whole API of Kubernetes."""
 
 _NO_API = "containers get no token for an API"
 _NO_PRIORITY = "Veil stops no pod to make room"
@@ -167,7 +167,7 @@ _WITH_FILES = ("SecretVolumeSource", "ConfigMapVolumeSource", "DownwardAPIVolume
 _FILE_OWNER = "Veil sets no owner for these files: remove it, and mount the volume only where it may be read"
 _SELINUX = "Veil sets no SELinux labels: remove it, and choose a sandbox with runtimeClassName if the pod needs one"
 _NO_CATEGORIES = {"level": "s0"}
-"""SELinux's lowest level sets a pod apart from nothing."""
+"""This is SELinux's lowest level. It isolates a pod from nothing, so Veil can accept it."""
 _EMPTY_AT_FIRST = "a directory is empty at first: copy the data with a Job that names both claims"
 
 APPARMOR = "a container gets its runtime's AppArmor profile only where the node has one: remove it if that is enough"

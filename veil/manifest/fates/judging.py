@@ -23,11 +23,11 @@ _OF_EVERY_KIND = ("apiVersion", "kind", "metadata", "status")
 _LACKING = (Treatment.UNSUPPORTED, Treatment.REFUSED)
 
 WITHOUT_REASON = Fate(Treatment.REFUSED, "remove it")
-"""A field has this fate if the schemas lack it and the table has no better words."""
+"""A field has this fate if the schemas lack it and the table gives no reason for it."""
 
 
 class Unhonoured(NamedTuple):
-    """Holds one thing that a valid object asks for in vain."""
+    """Holds one field of a valid object that Veil does not honour."""
 
     path: FieldPath
     fate: Fate
@@ -35,12 +35,12 @@ class Unhonoured(NamedTuple):
 
     @property
     def is_refused(self) -> bool:
-        """True if only an object that is stored with it may have it."""
+        """True if Veil refuses the field, unless the stored object has it already."""
         return self.fate.treatment is Treatment.REFUSED
 
 
 def unhonoured(value: Any, message: str, path: FieldPath = ()) -> Iterator[Unhonoured]:
-    """Yields what an object that Veil's schemas allow asks for in vain, and the misspelt fields that no schema has seen."""
+    """Yields the unhonoured fields of an object that Veil's schemas allow, and the misspelt fields that no schema has seen."""
     fields, name_of_message = fields_of(message), short(message)
     if not isinstance(value, dict) or not fields:
         return
@@ -63,12 +63,12 @@ def unhonoured(value: Any, message: str, path: FieldPath = ()) -> Iterator[Unhon
 
 
 def in_metadata(metadata: Any, kind: str, path: FieldPath = ("metadata",)) -> Iterator[Unhonoured]:
-    """Yields what the metadata of an object of ``kind`` asks for in vain."""
+    """Yields what Veil does not honour in the metadata of an object of ``kind``."""
     if isinstance(metadata, dict):
         for (part, *name), fate in fates_in(metadata, kind):
             yield Unhonoured((*path, part, *name), fate, metadata[part][name[0]] if name else None)
-        found = unhonoured(metadata, _METADATA, path)
-        yield from (one for one in found if one.path != ("metadata", "ownerReferences"))
+        findings = unhonoured(metadata, _METADATA, path)
+        yield from (finding for finding in findings if finding.path != ("metadata", "ownerReferences"))
         if path != ("metadata",) and metadata.get("finalizers") not in (None, [], [*FINALIZERS.get(kind, ())]):
             yield Unhonoured((*path, "finalizers"), Fate(Treatment.REFUSED, FATES["ObjectMeta.finalizers"].why))
 
@@ -79,8 +79,10 @@ def misspelt(metadata: Obj) -> list[str]:
 
 
 def _unknown(name: str, message: str) -> Fate:
-    near = get_close_matches(name, fields_of(message), n=1)
-    return Fate(Treatment.IGNORED, "Kubernetes has no such field here" + (f", did you mean {near[0]}?" if near else ""))
+    close_names = get_close_matches(name, fields_of(message), n=1)
+    return Fate(
+        Treatment.IGNORED, "Kubernetes has no such field here" + (f", did you mean {close_names[0]}?" if close_names else "")
+    )
 
 
 def without_usual(value: Any, message: str, is_kept: Callable[[str, Any], bool]) -> Any:

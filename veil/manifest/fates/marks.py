@@ -224,7 +224,7 @@ def rows_of(name: str) -> list[MarkFate]:
 
 
 def values_in(text: object) -> list[str]:
-    """Returns the values of a mark, which commas separate. Templates write a mark without any."""
+    """Returns the values of a mark, which commas separate. A chart's template may write a mark without any."""
     return [] if text is None else [value.strip() for value in str(text).split(",") if value.strip()]
 
 

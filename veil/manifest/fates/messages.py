@@ -12,7 +12,7 @@ FieldPath = tuple[str | int, ...]
 
 
 class MessageField(NamedTuple):
-    """``type`` is that of a single value, or the name of a message.
+    """Describes one field of a message. ``type`` is the type of a single value, or the name of a message.
 
     Clients send a field of the form ``unless zero`` also when it is not set, with the zero of its type. The fields of an
     ``inline`` message stand among those around it.
@@ -25,28 +25,29 @@ class MessageField(NamedTuple):
 
 class MessageTable(NamedTuple):
     kinds: dict[str, str]
-    """The message of each "apiVersion kind"."""
+    """Maps each "apiVersion kind" to its message."""
     messages: dict[str, dict[int, MessageField]]
-    """The fields of each message, by their numbers in protobuf."""
+    """Maps each message to its fields, by their numbers in protobuf."""
 
 
 @cache
 def table() -> MessageTable:
-    """Returns the table. Shared: not to be changed."""
-    read = json.loads(Path(__file__).with_suffix(".json").read_bytes())
+    """Returns the table. All callers share it, so none may change it."""
+    document = json.loads(Path(__file__).with_suffix(".json").read_bytes())
     messages = {
-        name: {int(number): MessageField(*one) for number, one in fields.items()} for name, fields in read["messages"].items()
+        name: {int(number): MessageField(*entry) for number, entry in fields.items()}
+        for name, fields in document["messages"].items()
     }
-    return MessageTable(read["kinds"], messages)
+    return MessageTable(document["kinds"], messages)
 
 
 @cache
 def fields_of(message: str) -> dict[str, MessageField]:
     """Returns the fields of a message by their names in JSON; none for the type of a single value."""
-    found: dict[str, MessageField] = {}
+    fields: dict[str, MessageField] = {}
     for field in table().messages.get(message, {}).values():
-        found |= fields_of(field.type) if field.form == "inline" else {field.name: field}
-    return found
+        fields |= fields_of(field.type) if field.form == "inline" else {field.name: field}
+    return fields
 
 
 def short(message: str) -> str:

@@ -29,7 +29,7 @@ class NameFate(NamedTuple):
     """Holds the fate of the labels or annotations with a name. ``*`` in a name stands for any text."""
 
     of: str
-    """Is ``Pod``, which includes templates of pods, or another kind."""
+    """Names the kind that the row applies to. ``Pod`` includes the templates of pods."""
     names: tuple[str, ...]
     fate: Fate
 
@@ -72,16 +72,23 @@ NAMES = (
 
 
 def _is_among(name: str, names: tuple[str, ...]) -> bool:
-    """A ``*`` in ``names`` stands for any text. Most names need no pattern, which each command would have to compile."""
-    patterns = (re.escape(one).replace(r"\*", ".*") for one in names if "*" in one and name.startswith(one.partition("*")[0]))
+    """True if one of ``names`` matches, where ``*`` stands for any text.
+
+    It compiles a pattern only if its prefix fits, because each command would otherwise have to compile them all.
+    """
+    patterns = (
+        re.escape(wildcard).replace(r"\*", ".*")
+        for wildcard in names
+        if "*" in wildcard and name.startswith(wildcard.partition("*")[0])
+    )
     return name in names or any(re.fullmatch(pattern, name) for pattern in patterns)
 
 
 def fates_in(metadata: Obj, kind: str) -> Iterator[tuple[FieldPath, Fate]]:
     """Yields where the metadata of an object of ``kind`` asks for something that Veil does not do."""
     for part in ("labels", "annotations"):
-        said = metadata.get(part)
-        for name, value in said.items() if isinstance(said, dict) else ():
-            for one in NAMES:
-                if one.of == kind and _is_among(name, one.names) and not one.fate.is_usual(value, metadata):
-                    yield (part, name), one.fate
+        entries = metadata.get(part)
+        for name, value in entries.items() if isinstance(entries, dict) else ():
+            for row in NAMES:
+                if row.of == kind and _is_among(name, row.names) and not row.fate.is_usual(value, metadata):
+                    yield (part, name), row.fate

@@ -1,4 +1,4 @@
-"""Finds what SOPS has encrypted. Ciphertext as a password is known to every reader of the files."""
+"""Finds what SOPS has encrypted. If ciphertext were used as a password, every reader of the files would know it."""
 
 import base64
 import re
@@ -11,7 +11,10 @@ _ENCRYPTED = re.compile(r"ENC\[AES256_GCM,data:[\w+/=]*,iv:[\w+/=]+,tag:[\w+/=]+
 
 
 class Ciphertext(NamedTuple):
-    """Names a text with ciphertext. ``is_whole``: it is one encrypted value, and not a file that holds some."""
+    """Locates a text that contains ciphertext.
+
+    ``is_whole`` is true if it is one encrypted value, and not a file that holds some.
+    """
 
     path: Path
     is_whole: bool

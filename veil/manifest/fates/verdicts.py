@@ -80,8 +80,11 @@ def _on_ciphertext(located: Located) -> list[Verdict]:
 def _on_mark(name: str, values: list[str], has_pods: bool, in_sync: bool) -> Iterator[tuple[Effect, str]]:
     rows = rows_of(name)
     if not rows:
-        meant = get_close_matches(name, [known for row in FATES for known in row.names], n=1, cutoff=0.9)
-        yield Effect.REFUSED, ", or write ".join(["Veil does not know this mark of Helm, Argo CD or Flux: remove it", *meant])
+        close_names = get_close_matches(name, [known for row in FATES for known in row.names], n=1, cutoff=0.9)
+        yield (
+            Effect.REFUSED,
+            ", or write ".join(["Veil does not know this mark of Helm, Argo CD or Flux: remove it", *close_names]),
+        )
         return
     if in_sync and name in (SYNC_WAVE, HOOK_WEIGHT) and not re.fullmatch(r"([-+]?[0-9]{1,18})?", ",".join(values)):
         yield Effect.REFUSED, 'must be a whole number, such as "-1"'
@@ -92,24 +95,24 @@ def _on_mark(name: str, values: list[str], has_pods: bool, in_sync: bool) -> Ite
         fate = fate_of(name, value, has_pods=has_pods, in_sync=in_sync)
         values_by_fate.setdefault((fate.effect, fate.why) if fate else unknown, []).append(value)
     has_other_events = any(effect is not Effect.LEFT_OUT for effect, _ in values_by_fate)
-    for (effect, why), alike in values_by_fate.items():
-        shown = ",".join(alike)[:VALUE_SHOWN_MAX_CHARS]
+    for (effect, why), same_fate in values_by_fate.items():
+        value_list = ",".join(same_fate)[:VALUE_SHOWN_MAX_CHARS]
         if effect is Effect.LEFT_OUT and not has_other_events:
-            yield effect, f"{shown}: the object is left out: {why}"
+            yield effect, f"{value_list}: the object is left out: {why}"
         elif effect in (Effect.WARNED, Effect.WAVE, Effect.REFUSED):
-            yield effect, f"{shown}: {why}"
+            yield effect, f"{value_list}: {why}"
 
 
 def rulings(objects: Sequence[Judged]) -> list[Ruling]:
     """Returns a ruling for each of the objects that are applied together."""
-    workloads = [given for given in objects if given.obj["kind"] == "Workload" and not _is_left_out(given)]
-    job = next((given for given in workloads if given.written_as == "Pod" or "parallelism" in given.obj["spec"]), None)
-    has_waves = len({_wave(given.obj) for given in workloads}) > 1
-    ruled = []
-    for given in objects:
-        ruling = Ruling([], [], _is_left_out(given))
-        for effect, remark in given.verdicts:
-            if effect is Effect.WAVE and job and has_waves and given.obj["kind"] == "Workload":
+    workloads = [judged for judged in objects if judged.obj["kind"] == "Workload" and not _is_left_out(judged)]
+    job = next((judged for judged in workloads if judged.written_as == "Pod" or "parallelism" in judged.obj["spec"]), None)
+    has_waves = len({_wave(judged.obj) for judged in workloads}) > 1
+    all_rulings = []
+    for judged in objects:
+        ruling = Ruling([], [], _is_left_out(judged))
+        for effect, remark in judged.verdicts:
+            if effect is Effect.WAVE and job and has_waves and judged.obj["kind"] == "Workload":
                 message = (
                     f"{remark.message}, so {job.obj['metadata']['name']} would run beside the workloads of other waves: "
                     "move its work into an init container, or apply each wave in a step of its own"
@@ -119,12 +122,12 @@ def rulings(objects: Sequence[Judged]) -> list[Ruling]:
                 ruling.refusals.append(remark)
             else:
                 ruling.warnings.append(remark)
-        ruled.append(ruling)
-    return ruled
+        all_rulings.append(ruling)
+    return all_rulings
 
 
-def _is_left_out(given: Judged) -> bool:
-    return any(verdict.effect is Effect.LEFT_OUT for verdict in given.verdicts)
+def _is_left_out(judged: Judged) -> bool:
+    return any(verdict.effect is Effect.LEFT_OUT for verdict in judged.verdicts)
 
 
 def _wave(obj: Obj) -> str:

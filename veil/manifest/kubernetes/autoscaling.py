@@ -25,7 +25,7 @@ _KUBERNETES_REST = ("autoscaling.alpha.kubernetes.io/metrics", "autoscaling.alph
 
 
 def ours(autoscaler: Obj) -> Obj:
-    """Returns the form ``autoscaling/v2`` in ours."""
+    """Converts an ``autoscaling/v2`` object to our form."""
     return {**{name: value for name, value in autoscaler.items() if name != "status"}, "apiVersion": API_VERSION}
 
 
@@ -35,47 +35,52 @@ def shown(autoscaler: Obj) -> Obj:
 
 
 def ours_of_v1(autoscaler: Obj) -> Obj:
-    """Returns the form ``autoscaling/v1`` in ours. What is malformed is left to the schema."""
+    """Converts an ``autoscaling/v1`` object to our form. What is malformed is left to the schema."""
     new = ours(autoscaler)
     if not isinstance(new.get("spec"), dict):
         return new
     rest: Obj = {}
     if isinstance(annotations := dig(new, ["metadata", "annotations"]), dict) and REST in annotations:
-        rest = _rest(annotations[REST])
+        rest = _parse_v2_fields(annotations[REST])
         new["metadata"] = {**new["metadata"], "annotations": {key: text for key, text in annotations.items() if key != REST}}
     spec = {**rest, **new["spec"]}
     percent, metrics = spec.pop(_PERCENT, None), spec.get("metrics", [])
-    if isinstance(metrics, list) and percent != _percent(metrics):
-        others = [one for one in metrics if _percent([one]) is None]
+    if isinstance(metrics, list) and percent != _cpu_percent(metrics):
+        others = [metric for metric in metrics if _cpu_percent([metric]) is None]
         spec["metrics"] = others if percent is None else [cpu_metric(percent), *others]
     return {**new, "spec": spec}
 
 
-def _rest(text: object) -> Obj:
+def _parse_v2_fields(text: object) -> Obj:
     try:
-        found = json.loads(str(text))
+        fields = json.loads(str(text))
     except (ValueError, RecursionError):
         return {}
-    return {name: found[name] for name in _OF_V2 if name in found} if isinstance(found, dict) else {}
+    return {name: fields[name] for name in _OF_V2 if name in fields} if isinstance(fields, dict) else {}
 
 
-def _percent(metrics: object, part: str = "target") -> object:
+def _cpu_percent(metrics: object, part: str = "target") -> object:
     """Returns the percentage of CPU in the first metric that has one, or None."""
-    of_cpu = (one for one in (metrics if isinstance(metrics, list) else ()) if dig(one, ["resource", "name"]) == "cpu")
-    return next((found for one in of_cpu if (found := dig(one, ["resource", part, "averageUtilization"])) is not None), None)
+    cpu_metrics = (
+        metric for metric in (metrics if isinstance(metrics, list) else ()) if dig(metric, ["resource", "name"]) == "cpu"
+    )
+    return next(
+        (percent for metric in cpu_metrics if (percent := dig(metric, ["resource", part, "averageUtilization"])) is not None),
+        None,
+    )
 
 
 def shown_as_v1(autoscaler: Obj) -> Obj:
     """Returns our form as ``autoscaling/v1``: the inverse of :func:`ours_of_v1`."""
     spec, status, metadata = dict(autoscaler.get("spec") or {}), autoscaler.get("status") or {}, metadata_of(autoscaler)
     rest = {name: spec.pop(name) for name in _OF_V2 if name in spec}
-    if (percent := _percent(rest.get("metrics"))) is not None:
+    if (percent := _cpu_percent(rest.get("metrics"))) is not None:
         spec[_PERCENT] = percent
     if rest and rest != {"metrics": [cpu_metric(percent)]}:
         metadata = {**metadata, "annotations": {**(metadata.get("annotations") or {}), REST: json.dumps(rest)}}
     kept = ("observedGeneration", "lastScaleTime", "currentReplicas", "desiredReplicas")
     counts: Obj = {"currentReplicas": 0, "desiredReplicas": 0} | {name: status[name] for name in kept if name in status}
-    if (current := _percent(status.get("currentMetrics"), "current")) is not None:
+    if (current := _cpu_percent(status.get("currentMetrics"), "current")) is not None:
         counts["currentCPUUtilizationPercentage"] = current
     return {**autoscaler, "apiVersion": V1, "metadata": metadata, "spec": spec, "status": counts}
 
@@ -102,5 +107,5 @@ def schema_of_v1() -> Schema:
         "minimum": 1,
         "description": "The average use of CPU to keep, in percent. Default: 80.",
     }
-    named = {"apiVersion": {"type": "string", "description": V1}, "spec": {**spec, "properties": fields}}
-    return {**whole, "properties": whole["properties"] | named}
+    replacements = {"apiVersion": {"type": "string", "description": V1}, "spec": {**spec, "properties": fields}}
+    return {**whole, "properties": whole["properties"] | replacements}

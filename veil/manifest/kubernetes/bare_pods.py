@@ -80,24 +80,26 @@ def _of_template(metadata: object, pod: Obj) -> Obj:
     """Returns the labels and annotations that its programs ask for. All others can change while it runs."""
     if not isinstance(metadata, dict):
         return {}
-    paths, told = set(field_paths(pod["spec"])), {}
+    paths, texts_by_part = set(field_paths(pod["spec"])), {}
     affinity = pod["spec"].get("affinity")
     if pod["spec"].get(CONSTRAINTS) or (isinstance(affinity, dict) and affinity.get("podAntiAffinity")):
-        paths.add("metadata.labels")  # its selectors are judged by them
+        paths.add("metadata.labels")  # the selectors of these rules are checked against the labels
     for part in ("labels", "annotations"):
-        given = metadata[part] if isinstance(metadata.get(part), dict) else {}
-        whole = (given if part == "labels" else _own_annotations(given)) if f"metadata.{part}" in paths else {}
-        told[part] = {name: text for name, text in given.items() if name in whole or f"metadata.{part}['{name}']" in paths}
-    return {part: texts for part, texts in told.items() if texts}
+        written = metadata[part] if isinstance(metadata.get(part), dict) else {}
+        whole = (written if part == "labels" else _own_annotations(written)) if f"metadata.{part}" in paths else {}
+        texts_by_part[part] = {
+            name: text for name, text in written.items() if name in whole or f"metadata.{part}['{name}']" in paths
+        }
+    return {part: texts for part, texts in texts_by_part.items() if texts}
 
 
 def _own_annotations(annotations: Obj) -> Obj:
-    """Those of Veil and kubectl change with other things than the author's word."""
+    """Returns the author's annotations. Those of Veil and kubectl are left out, because they change without the author."""
     return {name: text for name, text in annotations.items() if not str(name).startswith(_OF_TOOLS)}
 
 
 def with_stored_metadata(new: Obj, live: Obj) -> Obj:
-    """Returns ``new`` with the stored template's labels and annotations if the Pod still has them: it does not run again.
+    """Returns ``new`` with the stored template's labels and annotations if the Pod still has them, so it does not restart.
 
     Templates have all of them if their programs ask for all, and all labels if a release before 0.8.0 stored them.
     """
@@ -145,20 +147,22 @@ def _ours(spec: Obj) -> None:
 
 
 def _names_a_claim(template: Obj) -> bool:
-    """No schema has checked the template yet."""
+    """True if a volume names a claim. The template may be malformed: no schema has checked it yet."""
     volumes = template.get("volumes")
-    return isinstance(volumes, list) and any(isinstance(one, dict) and "persistentVolumeClaim" in one for one in volumes)
+    return isinstance(volumes, list) and any(isinstance(volume, dict) and "persistentVolumeClaim" in volume for volume in volumes)
 
 
 def pod_of(workload: Obj) -> Obj:
-    """Returns a valid Workload as such a Pod: the inverse of :func:`workload_of`. Its status says that nothing is known of it
-    yet."""
-    shown = OWNER.shown(workload, lambda spec, labels, kept: None)
-    template = shown["spec"].get("template") or {"spec": {}}
+    """Returns a valid Workload as such a Pod: the inverse of :func:`workload_of`.
+
+    Its status says that nothing is known of it yet.
+    """
+    pod = OWNER.shown(workload, lambda spec, labels, kept: None)
+    template = pod["spec"].get("template") or {"spec": {}}
     spec = {name: value for name, value in template["spec"].items() if name != "identity"}
-    if isinstance(name := dig(template, ["metadata", "name"]), str) and workload_name(name) == shown["metadata"]["name"]:
-        shown["metadata"]["name"] = name
-    return {**shown, "spec": spec, "status": {"phase": "Pending"}}
+    if isinstance(name := dig(template, ["metadata", "name"]), str) and workload_name(name) == pod["metadata"]["name"]:
+        pod["metadata"]["name"] = name
+    return {**pod, "spec": spec, "status": {"phase": "Pending"}}
 
 
 def running(workload: Obj, pod: Obj) -> Obj:
@@ -166,8 +170,8 @@ def running(workload: Obj, pod: Obj) -> Obj:
     written = pod_of(workload)
     names = ("name", "uid", "annotations", "ownerReferences", "finalizers", "deletionTimestamp", "deletionGracePeriodSeconds")
     own = {name: written["metadata"][name] for name in names if name in written["metadata"]}
-    given = {name: value for name, value in pod["metadata"]["labels"].items() if name.startswith("veil.dev/")}
-    own["labels"] = (written["metadata"].get("labels") or {}) | _labels_in(workload["spec"]["template"]) | given
+    veil_labels = {name: value for name, value in pod["metadata"]["labels"].items() if name.startswith("veil.dev/")}
+    own["labels"] = (written["metadata"].get("labels") or {}) | _labels_in(workload["spec"]["template"]) | veil_labels
     return {
         **pod,
         "metadata": {name: value for name, value in pod["metadata"].items() if name not in ("ownerReferences", "finalizers")}
@@ -177,7 +181,7 @@ def running(workload: Obj, pod: Obj) -> Obj:
 
 
 def ignored(workload: Obj) -> Iterator[tuple[Path, str]]:
-    """Yields where the Pod that ``workload`` was written as asks for something, and why nothing comes of it."""
+    """Yields each field of the Pod behind ``workload`` that has no effect, with the reason."""
     for path, why in OWNER.unheard(workload):
         yield of_pod(path), why
 

@@ -1,7 +1,7 @@
 """Shows the templates that DaemonSets and StatefulSets had, as `kubectl rollout history` and `undo` look for them.
 
-Each has the patch that brings its template back. Here, that is all in which a Workload's template differs: also annotations. Its
-volumeClaimTemplates are the present ones, because claims stay and only grow.
+Each has the patch that brings its template back. Here that includes annotations, because some are part of a Workload's template.
+Its volumeClaimTemplates are the present ones, because claims stay and only grow.
 """
 
 from veil.manifest.kubernetes import daemonsets, statefulsets
@@ -22,14 +22,16 @@ def holds(workload: Obj) -> bool:
 def controller_revision(revision: Obj, present: Obj | None, hashed: Obj) -> Obj:
     """Returns an object of :mod:`veil.objects.revisions` as a ControllerRevision.
 
-    ``present``: its Workload as it is now. ``hashed`` has its REVISION_HASH.
+    ``present`` is its Workload as it is now. ``hashed`` has its REVISION_HASH.
     """
     workload, number = revision["spec"]["workload"], revision["spec"]["revision"]
-    was = statefulsets.statefulset_of(workload) if statefulsets.holds(workload) else daemonsets.daemonset_of(workload)
-    spec, notes = was["spec"], was["metadata"].get("annotations") or {}
-    now = statefulsets.statefulset_of(present)["spec"] if present and statefulsets.holds(workload) else {}
-    claims = {name: now.get(name) or spec[name] for name in (statefulsets.TEMPLATES,) if name in spec or name in now}
-    owner = {"apiVersion": APPS_VERSION, "kind": was["kind"], "name": was["metadata"]["name"], "uid": was["metadata"]["uid"]}
+    past = statefulsets.statefulset_of(workload) if statefulsets.holds(workload) else daemonsets.daemonset_of(workload)
+    spec, annotations = past["spec"], past["metadata"].get("annotations") or {}
+    present_spec = statefulsets.statefulset_of(present)["spec"] if present and statefulsets.holds(workload) else {}
+    claims = {
+        name: present_spec.get(name) or spec[name] for name in (statefulsets.TEMPLATES,) if name in spec or name in present_spec
+    }
+    owner = {"apiVersion": APPS_VERSION, "kind": past["kind"], "name": past["metadata"]["name"], "uid": past["metadata"]["uid"]}
     return {
         "apiVersion": APPS_VERSION,
         "kind": "ControllerRevision",
@@ -41,22 +43,22 @@ def controller_revision(revision: Obj, present: Obj | None, hashed: Obj) -> Obj:
         },
         "revision": number,
         "data": {
-            "metadata": {"annotations": {name: notes.get(name) for name in ANNOTATED}},
+            "metadata": {"annotations": {name: annotations.get(name) for name in ANNOTATED}},
             "spec": {"template": {**spec["template"], "$patch": "replace"}, **claims},
         },
     }
 
 
 def workload_of(shown: Obj) -> Obj:
-    """Returns the Workload with nothing but what ``shown`` brings back."""
+    """Returns a Workload that has only what the ControllerRevision ``shown`` restores."""
     metadata, data = metadata_of(shown), shown["data"]
     form = form_of(APPS_VERSION, metadata["ownerReferences"][0]["kind"])
     assert form is not None
-    notes = {name: note for name, note in data["metadata"]["annotations"].items() if note is not None}
-    owned = {**metadata, "name": metadata["ownerReferences"][0]["name"], "annotations": notes}
-    read = form.read({"metadata": owned, "spec": data["spec"]})
-    spec = read["spec"]
+    annotations = {name: note for name, note in data["metadata"]["annotations"].items() if note is not None}
+    owner_metadata = {**metadata, "name": metadata["ownerReferences"][0]["name"], "annotations": annotations}
+    workload = form.read({"metadata": owner_metadata, "spec": data["spec"]})
+    spec = workload["spec"]
     return {
-        "metadata": read["metadata"],
+        "metadata": workload["metadata"],
         "spec": {name: spec[name] for name in ("template", "placement", "confidential") if name in spec},
     }

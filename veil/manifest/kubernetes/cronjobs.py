@@ -18,7 +18,7 @@ KIND = "CronJob"
 LABEL_CRONJOB = "veil.dev/cronjob"
 """This label of each run names its CronJob."""
 
-_OF_NO_RUN = ("name", "namespace", "creationTimestamp")
+_PER_RUN_METADATA = ("name", "namespace", "creationTimestamp")
 """kubectl writes these into a template's metadata, but each run has its own."""
 
 NAME_MAX_CHARS = 52
@@ -35,12 +35,12 @@ def ours(cronjob: Obj) -> Obj:
     metadata = template.get("metadata")
     rest = {name: value for name, value in spec.items() if name != "jobTemplate"}
     run = jobs.workload_of({"metadata": metadata if isinstance(metadata, dict) else {}, "spec": template.get("spec")})
-    if beside := {name: value for name, value in template.items() if name not in ("metadata", "spec")}:
+    if other_fields := {name: value for name, value in template.items() if name not in ("metadata", "spec")}:
         kept = jobs.OWNER.noted(run)
-        kept.unread["jobTemplate"] = beside
+        kept.unread["jobTemplate"] = other_fields
         run = jobs.OWNER.with_note(run, kept)
-    described_by = {name: value for name, value in run["metadata"].items() if value and name not in _OF_NO_RUN}
-    own = {"metadata": described_by} if described_by else {}
+    run_metadata = {name: value for name, value in run["metadata"].items() if value and name not in _PER_RUN_METADATA}
+    own = {"metadata": run_metadata} if run_metadata else {}
     return {**new, "spec": {**rest, "workload": {**own, "spec": run["spec"]}}}
 
 
@@ -48,12 +48,12 @@ def shown(cronjob: Obj) -> Obj:
     """Returns a valid CronJob in Kubernetes' form: the inverse of :func:`ours`."""
     spec = dict(cronjob.get("spec") or {})
     if workload := spec.pop("workload", None):
-        named = {"name": cronjob["metadata"]["name"], **workload.get("metadata", {})}
-        run = jobs.job_of({"metadata": named, "spec": workload["spec"]})
+        run_metadata = {"name": cronjob["metadata"]["name"], **workload.get("metadata", {})}
+        run = jobs.job_of({"metadata": run_metadata, "spec": workload["spec"]})
         metadata = {name: value for name, value in run["metadata"].items() if name != "name"}
         fields = {name: value for name, value in run["spec"].items() if name != "selector"}
-        beside = jobs.OWNER.noted({"metadata": named}).unread.get("jobTemplate")
-        spec["jobTemplate"] = {**(beside if isinstance(beside, dict) else {}), "metadata": metadata, "spec": fields}
+        other_fields = jobs.OWNER.noted({"metadata": run_metadata}).unread.get("jobTemplate")
+        spec["jobTemplate"] = {**(other_fields if isinstance(other_fields, dict) else {}), "metadata": metadata, "spec": fields}
     return {**cronjob, "apiVersion": jobs.BATCH_VERSION, "spec": spec}
 
 
@@ -68,7 +68,7 @@ def written_at(path: Path) -> Path:
 
 
 def ignored(cronjob: Obj) -> Iterator[tuple[Path, str]]:
-    """Yields where its Job's template asks for something, and why nothing comes of it."""
+    """Yields each field of its Job's template that has no effect, with the reason."""
     run = (cronjob.get("spec") or {}).get("workload") or {}
     metadata = {**run.get("metadata", {}), "namespace": cronjob["metadata"].get("namespace", "")}
     for path, why in jobs.ignored({"metadata": metadata, "spec": run.get("spec")}):

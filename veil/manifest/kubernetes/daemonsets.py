@@ -32,8 +32,10 @@ def holds(workload: Obj) -> bool:
 
 
 def workload_of(daemonset: Obj) -> Obj:
-    """Returns the Workload that a DaemonSet stands for. Its replicas are counted, by
-    :mod:`veil.node.records.daemonset_replicas`."""
+    """Returns the Workload that a DaemonSet stands for.
+
+    The module :mod:`veil.node.records.daemonset_replicas` sets its replicas.
+    """
 
     def change(spec: Obj) -> None:
         strategy = spec.pop("updateStrategy", {})
@@ -54,8 +56,8 @@ def daemonset_of(workload: Obj) -> Obj:
             selector = kept.pop("selector", None)
             spec["selector"] = selector if selects(selector, labels) else {"matchLabels": labels}
 
-    shown = OWNER.shown(workload, change)
-    return shown | ({"status": status_of(workload)} if "status" in workload else {})
+    daemonset = OWNER.shown(workload, change)
+    return daemonset | ({"status": status_of(workload)} if "status" in workload else {})
 
 
 def status_of(workload: Obj) -> Obj:
@@ -75,7 +77,7 @@ def status_of(workload: Obj) -> Obj:
 
 
 def ignored(workload: Obj) -> Iterator[tuple[Path, str]]:
-    """Yields where the DaemonSet that ``workload`` was written as asks for something, and why nothing comes of it."""
+    """Yields each field of the DaemonSet behind ``workload`` that has no effect, with the reason."""
     return OWNER.unheard(workload)
 
 

@@ -17,7 +17,7 @@ APPS_VERSION = "apps/v1"
 KIND = "Deployment"
 
 REVISION = "deployment.kubernetes.io/revision"
-"""kubectl counts templates by this annotation: here it is the generation in which each was new."""
+"""kubectl counts templates by this annotation: here it is the generation in which the template first appeared."""
 
 TEMPLATE_HASH = "pod-template-hash"
 """A ReplicaSet selects its pods by this label."""
@@ -32,8 +32,10 @@ REASONS = {
     ("Progressing", "RollingOut"): "ReplicaSetUpdated",
     ("Progressing", "Paused"): "DeploymentPaused",
 }
-"""Maps the reasons of a Workload to what Kubernetes calls them. Helm, Flux and others go by them. Source: "Deployments" in
-Kubernetes' documentation, "Deployment status"."""
+"""Maps the reasons of a Workload to what Kubernetes calls them.
+
+Helm, Flux and others go by them. Source: "Deployments" in Kubernetes' documentation, "Deployment status".
+"""
 
 
 def holds(workload: Obj) -> bool:
@@ -50,9 +52,9 @@ def workload_of(deployment: Obj) -> Obj:
             spec["strategy"] = flat_strategy(spec["strategy"])
 
     metadata = deployment.get("metadata")
-    notes = metadata.get("annotations") if isinstance(metadata, dict) else None
-    if isinstance(metadata, dict) and isinstance(notes, dict):
-        rest = {name: note for name, note in notes.items() if name != REVISION}
+    annotations = metadata.get("annotations") if isinstance(metadata, dict) else None
+    if isinstance(metadata, dict) and isinstance(annotations, dict):
+        rest = {name: note for name, note in annotations.items() if name != REVISION}
         deployment = {**deployment, "metadata": {**metadata, "annotations": rest}}
     return OWNER.workload_of(deployment, change)
 
@@ -67,20 +69,28 @@ def deployment_of(workload: Obj) -> Obj:
             selector = kept.pop("selector", None)
             spec["selector"] = selector if selects(selector, labels) else {"matchLabels": labels}
 
-    shown = OWNER.shown(workload, change)
-    return shown | ({"status": status_of(workload)} if "status" in workload else {})
+    deployment = OWNER.shown(workload, change)
+    return deployment | ({"status": status_of(workload)} if "status" in workload else {})
 
 
 def replica_set(revision: Obj, hashed: Obj, wanted: int, counts: Obj) -> Obj:
-    """Returns a template of a Workload, as the ReplicaSet that a Deployment would have of it. ``hashed`` is its own label."""
-    was = deployment_of(revision["spec"]["workload"])
-    owner = {"apiVersion": APPS_VERSION, "kind": KIND, "name": was["metadata"]["name"], "uid": was["metadata"]["uid"]}
-    template, selector = was["spec"]["template"], was["spec"]["selector"]
+    """Returns a template of a Workload, as the ReplicaSet that a Deployment would have of it.
+
+    ``hashed`` is its TEMPLATE_HASH label.
+    """
+    deployment = deployment_of(revision["spec"]["workload"])
+    owner = {
+        "apiVersion": APPS_VERSION,
+        "kind": KIND,
+        "name": deployment["metadata"]["name"],
+        "uid": deployment["metadata"]["uid"],
+    }
+    template, selector = deployment["spec"]["template"], deployment["spec"]["selector"]
     labels = hashed | template["metadata"]["labels"]
     metadata = {
         **revision["metadata"],
         "labels": labels,
-        "annotations": {**was["metadata"].get("annotations", {}), REVISION: str(revision["spec"]["revision"])},
+        "annotations": {**deployment["metadata"].get("annotations", {}), REVISION: str(revision["spec"]["revision"])},
         "ownerReferences": [{**owner, "controller": True}],
     }
     selector = selector | {"matchLabels": (selector.get("matchLabels") or {}) | {name: labels[name] for name in hashed}}
@@ -89,12 +99,12 @@ def replica_set(revision: Obj, hashed: Obj, wanted: int, counts: Obj) -> Obj:
         "selector": selector,
         "template": template | {"metadata": template["metadata"] | {"labels": labels}},
     }
-    shown = {**counts, "veilRevision": revision["spec"]["revision"]}
-    return {"apiVersion": APPS_VERSION, "kind": "ReplicaSet", "metadata": metadata, "spec": spec, "status": shown}
+    status = {**counts, "veilRevision": revision["spec"]["revision"]}
+    return {"apiVersion": APPS_VERSION, "kind": "ReplicaSet", "metadata": metadata, "spec": spec, "status": status}
 
 
 def counts_of_newest(status: Obj) -> Obj:
-    """Returns the pods of the newest template, as far as a Workload's ``status`` tells them from older ones.
+    """Counts the pods of the newest template, as far as a Workload's ``status`` distinguishes them from older ones.
 
     While there are older ones they count as ready before any of the newest: a client that waits for the newest never stops
     too early.
@@ -116,7 +126,7 @@ def status_of(workload: Obj) -> Obj:
     wanted, available = int((workload.get("spec") or {}).get("replicas", 1)), available_of(status)
     counts = {"availableReplicas": available, "unavailableReplicas": max(0, wanted - available)}
     if conditions := status.get("conditions"):
-        status = {**status, "conditions": [{**one, "reason": _reason_of(one)} for one in conditions]}
+        status = {**status, "conditions": [{**condition, "reason": _reason_of(condition)} for condition in conditions]}
     return {**status, **{name: count for name, count in counts.items() if count and "readyReplicas" in status}}
 
 
@@ -137,7 +147,7 @@ def available_of(status: Obj) -> int:
 
 
 def ignored(workload: Obj) -> Iterator[tuple[Path, str]]:
-    """Yields where the Deployment that ``workload`` was written as asks for something, and why nothing comes of it."""
+    """Yields each field of the Deployment behind ``workload`` that has no effect, with the reason."""
     return OWNER.unheard(workload)
 
 

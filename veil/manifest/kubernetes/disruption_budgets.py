@@ -14,7 +14,7 @@ _COUNTS = ("currentHealthy", "desiredHealthy", "disruptionsAllowed", "expectedPo
 
 
 def ours(budget: Obj) -> Obj:
-    """Returns Kubernetes' form in ours."""
+    """Converts Kubernetes' form to ours."""
     return {**{name: value for name, value in budget.items() if name != "status"}, "apiVersion": API_VERSION}
 
 

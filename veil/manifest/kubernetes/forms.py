@@ -126,8 +126,8 @@ def _flat_form(kind: str, read: Callable[[Obj], Obj] = lambda obj: obj) -> Kuber
     def schema() -> Schema:
         whole = schemas.schema(kind)
         fields = whole["properties"]["spec"]["properties"]
-        named = {"apiVersion": {"type": "string", "description": "v1"}, "kind": whole["properties"]["kind"]}
-        return {**whole, "properties": {**named, "metadata": whole["properties"]["metadata"], **fields}}
+        type_fields = {"apiVersion": {"type": "string", "description": "v1"}, "kind": whole["properties"]["kind"]}
+        return {**whole, "properties": {**type_fields, "metadata": whole["properties"]["metadata"], **fields}}
 
     return KubernetesForm("v1", kind, kind, translate, show, lambda path: path[1:] if path[:1] == ("spec",) else path, schema)
 
@@ -153,8 +153,10 @@ def _read_service(obj: Obj) -> Obj:
     ports = spec.get("ports") if isinstance(spec, dict) else None
     if not isinstance(ports, list) or not all(isinstance(port, dict) for port in ports):
         return new
-    plain = [{name: value for name, value in port.items() if (name, value) != ("targetPort", port.get("port"))} for port in ports]
-    return {**new, "spec": {**new["spec"], "ports": plain}}
+    short_ports = [
+        {name: value for name, value in port.items() if (name, value) != ("targetPort", port.get("port"))} for port in ports
+    ]
+    return {**new, "spec": {**new["spec"], "ports": short_ports}}
 
 
 def _show_service(obj: Obj) -> Obj:
@@ -168,8 +170,8 @@ def _read_policy(obj: Obj) -> Obj:
 def _show_policy(obj: Obj) -> Obj:
     """Returns a NetworkPolicy with all its ``policyTypes``: to Kubernetes' tools, a direction that is not named is open."""
     spec = obj.get("spec")
-    named = {"spec": {**spec, "policyTypes": [*types_of(spec)]}} if spec else {}
-    return {**obj, "apiVersion": POLICIES_VERSION, **named}
+    with_types = {"spec": {**spec, "policyTypes": [*types_of(spec)]}} if spec else {}
+    return {**obj, "apiVersion": POLICIES_VERSION, **with_types}
 
 
 def _read_namespace(obj: Obj) -> Obj:

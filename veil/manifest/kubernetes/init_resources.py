@@ -1,6 +1,6 @@
 """Moves the resources of init containers between a Workload's annotation and its template. Pure.
 
-Nodes before 0.8.0 refuse them in a template, so clients and CronJobs send them in the annotation of what has no effect. That
+Nodes before 0.8.0 refuse them in a template, so clients and CronJobs send them in the annotation that keeps ignored fields. That
 annotation stays on one node. The API therefore moves them into the template, where they are sealed with the other figures.
 """
 
@@ -17,14 +17,14 @@ _OWNERS = {form.OWNER.kind: form.OWNER for form in (deployments, statefulsets, d
 
 
 def in_template(workload: Obj) -> Obj:
-    """Returns ``workload``, which may be malformed, with those resources in its template that a template can have."""
+    """Returns ``workload``, which may be malformed, with its init containers' valid resources moved into its template."""
     for owner in _OWNERS.values():
         with suppress(AttributeError, KeyError, TypeError):  # validation names what is malformed
             kept = owner.noted(workload)
-            inits = [dict(one) for one in workload["spec"]["template"]["initContainers"]]
-            moved = [one for one in inits if _is_valid(kept.containers.get(one["name"], {}).get("resources"))]
-            for one in moved:
-                one["resources"] = as_text(kept.containers[one["name"]].pop("resources"))
+            inits = [dict(init) for init in workload["spec"]["template"]["initContainers"]]
+            moved = [init for init in inits if _is_valid(kept.containers.get(init["name"], {}).get("resources"))]
+            for init in moved:
+                init["resources"] = as_text(kept.containers[init["name"]].pop("resources"))
             if moved:
                 kept.containers = {name: rest for name, rest in kept.containers.items() if rest}
                 workload = _with_inits(owner.with_note(workload, kept), inits)
@@ -33,14 +33,14 @@ def in_template(workload: Obj) -> Obj:
 
 def in_annotation(workload: Obj) -> Obj:
     """Returns a valid Workload with these resources in its annotation: the inverse of :func:`in_template`."""
-    inits = [dict(one) for one in workload["spec"]["template"].get("initContainers", ())]
-    moved = [one for one in inits if "resources" in one and not is_sidecar(one)]
+    inits = [dict(init) for init in workload["spec"]["template"].get("initContainers", ())]
+    moved = [init for init in inits if "resources" in init and not is_sidecar(init)]
     if not moved:
         return workload
     owner = _OWNERS[kind_of(workload)]
     kept = owner.noted(workload)
-    for one in moved:
-        kept.containers.setdefault(one["name"], {})["resources"] = one.pop("resources")
+    for init in moved:
+        kept.containers.setdefault(init["name"], {})["resources"] = init.pop("resources")
     return _with_inits(owner.with_note(workload, kept), inits)
 
 

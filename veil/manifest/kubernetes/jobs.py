@@ -27,7 +27,7 @@ EVERY_NODE = "veil.dev/every-node"
 """A Job has a Workload's ``everyNode`` as this annotation."""
 
 BACKOFF_LIMIT_DEFAULT = 6
-"""This is Kubernetes' default."""
+"""A Job without a backoffLimit gets this one, as in Kubernetes."""
 
 _OUT_OF_TRIES = "BackoffLimitExceeded"
 _BY_POLICY = "SuccessPolicy"
@@ -60,36 +60,45 @@ def is_job(spec: Obj) -> bool:
 
 def workload_of(job: Obj) -> Obj:
     """Returns the Workload that a Job stands for."""
-    notes = dig(job, ["metadata", "annotations"])
-    if not isinstance(notes, dict) or notes.get(EVERY_NODE, "false") in ("false", False) or not isinstance(job.get("spec"), dict):
+    annotations = dig(job, ["metadata", "annotations"])
+    if (
+        not isinstance(annotations, dict)
+        or annotations.get(EVERY_NODE, "false") in ("false", False)
+        or not isinstance(job.get("spec"), dict)
+    ):
         return OWNER.workload_of(job, _ours)
-    others = {name: note for name, note in notes.items() if name != EVERY_NODE}
+    others = {name: note for name, note in annotations.items() if name != EVERY_NODE}
     spec = {
         "completions": 1,
         "parallelism": REPLICAS_MAX,
         **job["spec"],
-        "everyNode": notes[EVERY_NODE] == "true" or notes[EVERY_NODE],
+        "everyNode": annotations[EVERY_NODE] == "true" or annotations[EVERY_NODE],
     }
     return OWNER.workload_of({**job, "metadata": {**job["metadata"], "annotations": others}, "spec": spec}, _ours)
 
 
 def _ours(spec: Obj) -> None:
-    """Without completions, any success of a Job's pods means that all its work is done, and the others end by themselves."""
+    """Turns the fields of a Job's spec into a Workload's, in place.
+
+    Without completions, it gets as many replicas as its parallelism. In such a Job any success means that all its work is done,
+    and the other pods end by themselves.
+    """
     parallelism = spec["parallelism"] = spec.get("parallelism", 1)
     spec["replicas"] = spec.pop("completions", parallelism or 1)
     if suspended := spec.pop("suspend", False):
         spec["paused"] = suspended
-    own = {"backoffLimit": spec.pop("backoffLimit", BACKOFF_LIMIT_DEFAULT)}
-    own |= {name: spec.pop(name, None) for name in _OPTIONAL}
+    template_fields = {"backoffLimit": spec.pop("backoffLimit", BACKOFF_LIMIT_DEFAULT)}
+    template_fields |= {name: spec.pop(name, None) for name in _OPTIONAL}
     if isinstance(spec.get("template"), dict):
         spec["template"] = {name: value for name, value in spec["template"].items() if (name, value) not in _STRAY}
-        spec["template"] |= {name: value for name, value in own.items() if value is not None}
+        spec["template"] |= {name: value for name, value in template_fields.items() if value is not None}
 
 
 def job_of(workload: Obj, succeeded: Iterable[int] = ()) -> Obj:
     """Returns a valid Workload that is to end as a Job: the inverse of :func:`workload_of`.
 
-    Where it has no backoffLimit null says so: left out means Kubernetes' default. ``succeeded`` has the numbers of such pods.
+    A missing backoffLimit is shown as null, because leaving it out would mean Kubernetes' default. ``succeeded`` has the numbers
+    of the pods that have succeeded.
     """
 
     def change(spec: Obj, labels: Obj, kept: Obj) -> None:
@@ -105,41 +114,47 @@ def job_of(workload: Obj, succeeded: Iterable[int] = ()) -> Obj:
         spec |= {name: pod.pop(name) for name in _OPTIONAL if name in pod}
         spec["selector"] = {"matchLabels": {JOB_NAME: workload["metadata"]["name"]}}
 
-    shown = OWNER.shown(workload, change)
+    job = OWNER.shown(workload, change)
     if (workload.get("spec") or {}).get("everyNode"):
-        shown["metadata"]["annotations"] = {**shown["metadata"].get("annotations", {}), EVERY_NODE: "true"}
-    return shown | ({"status": status_of(workload, succeeded)} if "status" in workload else {})
+        job["metadata"]["annotations"] = {**job["metadata"].get("annotations", {}), EVERY_NODE: "true"}
+    return job | ({"status": status_of(workload, succeeded)} if "status" in workload else {})
 
 
 def status_of(workload: Obj, succeeded: Iterable[int] = ()) -> Obj:
-    """Returns what `kubectl get jobs` and `kubectl wait` look at: of the conditions only those that hold, as Kubernetes has
-    them."""
+    """Returns what `kubectl get jobs` and `kubectl wait` look at. As in Kubernetes, it has only the conditions that are true."""
     status, record = workload["status"] or {}, ended(workload)
-    found = [one for one in status.get("conditions") or () if one["type"] in ("Complete", "Failed") and one["status"] == "True"]
-    shown: Obj = {name: status[name] for name in ("active", "succeeded", "failed") if name in status}
+    end_conditions = [
+        condition
+        for condition in status.get("conditions") or ()
+        if condition["type"] in ("Complete", "Failed") and condition["status"] == "True"
+    ]
+    job_status: Obj = {name: status[name] for name in ("active", "succeeded", "failed") if name in status}
     spec = workload.get("spec") or {}
     template = spec.get("template") or {}
-    if template.get("restartPolicy") == "Never" and any(one.get("reason") == _OUT_OF_TRIES for one in found):
-        shown["failed"] = max(shown.get("failed", 0), template.get("backoffLimit", 0) + 1)  # programs compare these two
+    if template.get("restartPolicy") == "Never" and any(condition.get("reason") == _OUT_OF_TRIES for condition in end_conditions):
+        job_status["failed"] = max(job_status.get("failed", 0), template.get("backoffLimit", 0) + 1)  # programs compare these two
     if "active" in status:
-        shown |= {"ready": status.get("readyReplicas", 0), "terminating": status.get("terminating", 0)}
+        job_status |= {"ready": status.get("readyReplicas", 0), "terminating": status.get("terminating", 0)}
     if is_indexed(workload):
-        every = range(spec.get("replicas", 1))
-        numbers = every if status.get("succeeded") == len(every) else succeeded
-        shown |= {"completedIndexes": text} if (text := ranges_of(numbers)) else {}
-    found = [shown_as for one in found for shown_as in _as_kubernetes(one, workload)]
-    if conditions := found or ([_SUSPENDED] if spec.get("paused") else []):
-        shown["conditions"] = conditions
+        all_indexes = range(spec.get("replicas", 1))
+        numbers = all_indexes if status.get("succeeded") == len(all_indexes) else succeeded
+        job_status |= {"completedIndexes": text} if (text := ranges_of(numbers)) else {}
+    end_conditions = [converted for condition in end_conditions for converted in _as_kubernetes(condition, workload)]
+    if conditions := end_conditions or ([_SUSPENDED] if spec.get("paused") else []):
+        job_status["conditions"] = conditions
     if "creationTimestamp" in workload["metadata"]:
-        shown["startTime"] = workload["metadata"]["creationTimestamp"]
-    if record is not None and any(one["type"] == "Complete" for one in found):
-        shown["completionTime"] = rfc3339(record.at_s)
-    shown["veilStatus"] = conditions[0]["type"] if conditions else "Running"
-    return shown
+        job_status["startTime"] = workload["metadata"]["creationTimestamp"]
+    if record is not None and any(condition["type"] == "Complete" for condition in end_conditions):
+        job_status["completionTime"] = rfc3339(record.at_s)
+    job_status["veilStatus"] = conditions[0]["type"] if conditions else "Running"
+    return job_status
 
 
 def _as_kubernetes(condition: Obj, workload: Obj) -> list[Obj]:
-    """A Job whose successPolicy is met early is complete only when its other pods have stopped."""
+    """Returns Kubernetes' conditions for one of ours.
+
+    A Job whose successPolicy is met early is complete only when its other pods have stopped.
+    """
     if condition["type"] != "Complete":
         return [condition]
     spec, status = workload.get("spec") or {}, workload["status"]
@@ -158,7 +173,7 @@ def is_indexed(workload: Obj) -> bool:
 
 
 def ignored(workload: Obj) -> Iterator[tuple[Path, str]]:
-    """Yields where the Job that ``workload`` was written as asks for something, and why nothing comes of it."""
+    """Yields each field of the Job behind ``workload`` that has no effect, with the reason."""
     return OWNER.unheard(workload)
 
 

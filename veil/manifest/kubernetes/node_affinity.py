@@ -23,17 +23,19 @@ class NodeChoice(NamedTuple):
 
 
 def choice_of(affinity: Any) -> NodeChoice | None:
-    """Returns what a pod's ``nodeAffinity`` requires; None for what cannot be said here."""
+    """Returns what a pod's ``nodeAffinity`` requires; None if a Workload cannot express it."""
     if not isinstance(affinity, dict) or not affinity.keys() <= {REQUIRED, PREFERRED}:
         return None
     if REQUIRED not in affinity:
         return NodeChoice({}, [])
     try:
-        terms = [_narrowing(term) for term in affinity[REQUIRED]["nodeSelectorTerms"]]
+        terms = [_narrowing_expressions(term) for term in affinity[REQUIRED]["nodeSelectorTerms"]]
         if not all(terms):
             return NodeChoice({}, [])
-        if len(terms) == 1 and all(one["operator"] == "In" and len(one.get("values", ())) == 1 for one in terms[0]):
-            return NodeChoice({one["key"]: one["values"][0] for one in terms[0]}, [])
+        if len(terms) == 1 and all(
+            expression["operator"] == "In" and len(expression.get("values", ())) == 1 for expression in terms[0]
+        ):
+            return NodeChoice({expression["key"]: expression["values"][0] for expression in terms[0]}, [])
     except (KeyError, TypeError, ValueError, AttributeError):
         return None
     return NodeChoice({}, [{"matchExpressions": term} for term in terms]) if terms else None
@@ -44,18 +46,22 @@ def affinity_for(terms: list[Obj]) -> Obj:
     return {REQUIRED: {"nodeSelectorTerms": terms}}
 
 
-def _narrowing(term: Obj) -> list[Obj]:
+def _narrowing_expressions(term: Obj) -> list[Obj]:
     """Returns the expressions of a term that some node could fail. Raises ValueError for one that has no meaning here."""
     if not term or not term.keys() <= {"matchExpressions", "matchFields"}:
         raise ValueError(term)
     expressions = [*term.get("matchExpressions", ()), *map(_by_label, term.get("matchFields", ()))]
-    if any(one["operator"] not in _OPERATORS for one in expressions):
+    if any(expression["operator"] not in _OPERATORS for expression in expressions):
         raise ValueError(term)
-    return [{name: value for name, value in one.items() if value != []} for one in expressions if not _is_always_true(one)]
+    return [
+        {name: value for name, value in expression.items() if value != []}
+        for expression in expressions
+        if not _is_always_true(expression)
+    ]
 
 
 def _by_label(field: Obj) -> Obj:
-    """Kubernetes selects nodes by one field only, their name."""
+    """Turns an expression of ``matchFields`` into one on the hostname label. Kubernetes allows only the node's name there."""
     if field["key"] != "metadata.name":
         raise ValueError(field)
     return {**field, "key": HOSTNAME_LABEL}

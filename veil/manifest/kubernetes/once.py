@@ -1,6 +1,7 @@
 """Honours further fields for Pods that keep one node for life (``once: true``), such as those of the virtual node. Pure.
 
-Other objects may be stored with these fields set aside. Honouring them there would replace their replicas at the next write.
+Other objects may be stored with these fields among their ignored ones. Honouring them there would replace their replicas at the
+next write.
 """
 
 from collections.abc import Iterator, Mapping
@@ -46,7 +47,10 @@ def once_fields(part: Any, path: Path = ()) -> Iterator[Path]:
 
 
 def as_honoured(template: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Returns a template without these fields, unless it has ``once``. Only its author's node has validated it."""
+    """Returns a template without these fields, unless it has ``once``.
+
+    The template cannot be trusted to lack them: only its author's node has validated it.
+    """
     if template.get("once") or not (paths := list(once_fields(template))):
         return template
     rest: Any = deepcopy(template)

@@ -1,8 +1,8 @@
-"""Kubernetes' kinds that own pods are forms of a Workload: they have a pod below their spec, and other fields elsewhere.
+"""Converts between a Workload and Kubernetes' kinds that own pods, such as a Deployment. It has what all those kinds share.
 
-One Workload is read and written under its own kind and under one of these. What a Workload has and they have no field for is
-shown as an annotation of ``ANNOTATED``. What they say and Veil has no use for is kept in an annotation of the node that was
-asked, so that reading shows what was written and tools that compare find no difference.
+One Workload is read and written under its own kind and under one of these. A Workload's field that they lack is shown as an
+annotation of ``ANNOTATED``. Their fields that Veil has no use for are kept in an annotation on the node that got the write. So a
+read shows what was written, and tools that compare find no difference.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -42,7 +42,9 @@ ANNOTATED: Mapping[str, tuple[tuple[str, ...], object]] = {
     "veil.dev/gpu-model": (("template", "gpuModel"), None),
     "veil.dev/gpu-memory": (("template", "gpuMemory"), None),
 }
-"""Kubernetes' kinds have these fields of a Workload's spec as annotations; each has a value without one (None: left out).
+"""Kubernetes' kinds have these fields of a Workload's spec as annotations.
+
+Each annotation maps to the field's path, and to its value when the annotation is absent (None leaves the field out).
 
 Their template is sealed unless it says otherwise: the author of one does not expect its variables to be published. Its containers
 always have a network.
@@ -71,10 +73,10 @@ def as_annotation(value: object) -> str:
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
-def _as_field(name: str, said: Any) -> object:
-    if name == organisations.ANNOTATION and isinstance(said, str) and said != _LEFT_OUT:
-        return [one.strip() for one in said.split(",")]
-    return _YES_NO.get(said, said)
+def _as_field(name: str, text: Any) -> object:
+    if name == organisations.ANNOTATION and isinstance(text, str) and text != _LEFT_OUT:
+        return [part.strip() for part in text.split(",")]
+    return _YES_NO.get(text, text)
 
 
 class PodOwner(NamedTuple):
@@ -87,7 +89,7 @@ class PodOwner(NamedTuple):
     kept: tuple[str, ...]
     """These further fields are only kept, to be shown again."""
     unspread: str = ""
-    """Why there is nothing to spread among its pods; empty where there is."""
+    """Why spreading does not apply to its pods; empty if it applies."""
 
     @property
     def note(self) -> str:
@@ -103,7 +105,7 @@ class PodOwner(NamedTuple):
         return (*_READ,) if self.kind == "StatefulSet" else ("template",)
 
     def pods_of(self, workload: Obj) -> OwnPods:
-        """Returns what selectors can find the pods of a valid Workload by."""
+        """Returns the labels, name and namespace by which selectors find the pods of a valid Workload."""
         template = (workload.get("spec") or {}).get("template") or {}
         return self._pods(workload["metadata"], (template.get("metadata") or {}).get("labels") or {})
 
@@ -111,87 +113,93 @@ class PodOwner(NamedTuple):
         return OwnPods(labels, metadata.get("name", ""), metadata.get("namespace", ""), self.unspread)
 
     def noted(self, workload: Obj) -> IgnoredFields:
-        """Returns what the annotation of ``workload`` keeps."""
+        """Returns the ignored fields that the annotation of ``workload`` keeps."""
         return IgnoredFields.read((workload["metadata"].get("annotations") or {}).get(self.note, ""), self._own)
 
     def with_note(self, workload: Obj, kept: IgnoredFields) -> Obj:
         """Returns ``workload`` with an annotation that keeps ``kept``."""
-        notes = {**(workload["metadata"].get("annotations") or {}), self.note: kept.text(self._own)}
-        if not notes[self.note]:
-            del notes[self.note]
-        return {**workload, "metadata": {**workload["metadata"], "annotations": notes}}
+        annotations = {**(workload["metadata"].get("annotations") or {}), self.note: kept.text(self._own)}
+        if not annotations[self.note]:
+            del annotations[self.note]
+        return {**workload, "metadata": {**workload["metadata"], "annotations": annotations}}
 
     def workload_of(self, obj: Obj, change: Callable[[Obj], None]) -> Obj:
-        """Returns the Workload that ``obj`` stands for. ``change`` turns the fields of its spec into a Workload's, in place, once
-        the template is one. What has another form than it should is left to the Workload's schema."""
+        """Returns the Workload that ``obj`` stands for. What is malformed is left to the Workload's schema.
+
+        ``change`` turns the remaining fields of its spec into a Workload's, in place, after the template has been converted.
+        """
         new: Obj = {**obj, "apiVersion": API_VERSION, "kind": "Workload"}
         new.pop("status", None)
         metadata, spec = obj.get("metadata"), obj.get("spec")
-        notes = (metadata.get("annotations") or {}) if isinstance(metadata, dict) else None
-        if not isinstance(metadata, dict) or not isinstance(notes, dict) or not isinstance(spec, dict):
+        annotations = (metadata.get("annotations") or {}) if isinstance(metadata, dict) else None
+        if not isinstance(metadata, dict) or not isinstance(annotations, dict) or not isinstance(spec, dict):
             return new
-        notes, spec, kept = dict(notes), dict(spec), IgnoredFields()
+        annotations, spec, kept = dict(annotations), dict(spec), IgnoredFields()
         kept.own = pop_fields(spec, (*self.kept, *self.ignored))
         kept.unread = {name: rest for name in self._read if (rest := _beside(spec.get(name), _READ[name]))}
         if isinstance(spec.get("template"), dict):
             placement, spec["template"] = template_of(spec["template"], kept, self._pods(metadata, {}))
             spec |= {"placement": placement} if placement else {}
         change(spec)
-        whole = isinstance(spec.get("template"), dict)
-        for name, (path, otherwise) in ANNOTATED.items():
-            said = notes.pop(name, None)
-            value = otherwise if said is None else _as_field(name, said)
-            if said is not None and value == otherwise:
-                kept.defaults[name] = said
-            if value not in (None, _LEFT_OUT) and (whole or (said is not None and path[0] != "template")):
+        has_template = isinstance(spec.get("template"), dict)
+        for name, (path, default) in ANNOTATED.items():
+            annotation = annotations.pop(name, None)
+            value = default if annotation is None else _as_field(name, annotation)
+            if annotation is not None and value == default:
+                kept.defaults[name] = annotation
+            if value not in (None, _LEFT_OUT) and (has_template or (annotation is not None and path[0] != "template")):
                 _set(spec, path, value)
-        if notes.get(TOGETHER, "false") not in ("false", False):
-            said = notes.pop(TOGETHER)
-            spec["together"], kept.wishes["together"] = said == "true" or said, True
-        if whole and spec["template"].get("hostNetwork") and spec["template"].pop("network", None) == "none":
-            notes["veil.dev/network"] = "none"  # it has no effect, and validation says so
-        notes |= {self.note: kept.text(self._own)}
-        notes = {name: note for name, note in notes.items() if note}
-        return {**new, "metadata": {**metadata, "annotations": notes}, "spec": spec}
+        if annotations.get(TOGETHER, "false") not in ("false", False):
+            annotation = annotations.pop(TOGETHER)
+            spec["together"], kept.wishes["together"] = annotation == "true" or annotation, True
+        if has_template and spec["template"].get("hostNetwork") and spec["template"].pop("network", None) == "none":
+            annotations["veil.dev/network"] = "none"  # it has no effect, and validation says so
+        annotations |= {self.note: kept.text(self._own)}
+        annotations = {name: note for name, note in annotations.items() if note}
+        return {**new, "metadata": {**metadata, "annotations": annotations}, "spec": spec}
 
     def shown(self, workload: Obj, change: Callable[[Obj, Obj, Obj], None]) -> Obj:
-        """Returns a valid Workload as this kind, without its status: the inverse of :meth:`workload_of`. ``change`` turns the
-        rest of the spec into this kind's, in place. It is given the labels of the pods, and what was kept of the spec, to show
-        another."""
+        """Returns a valid Workload as this kind, without its status: the inverse of :meth:`workload_of`.
+
+        ``change`` turns the rest of the spec into this kind's, in place. It also gets the labels of the pods, and the kept fields
+        of the spec. It removes from these each field that it sets itself.
+        """
         metadata, spec = dict(workload["metadata"]), dict(workload.get("spec") or {})
-        notes = dict(metadata.get("annotations") or {})
-        kept = IgnoredFields.read(notes.pop(self.note, ""), self._own)
+        annotations = dict(metadata.get("annotations") or {})
+        kept = IgnoredFields.read(annotations.pop(self.note, ""), self._own)
         template, placement = dict(spec.pop("template", None) or {}), dict(spec.pop("placement", None) or {})
-        held = {"placement": placement, "template": template, "confidential": spec.pop("confidential", False)}
-        for name, (path, otherwise) in ANNOTATED.items():
-            value = _pop(held, path)
-            meaningless = path[0] == "template" and (not template or (template.get("hostNetwork") and path[1] not in gpus.FIELDS))
-            if (value != otherwise or name in kept.defaults) and not meaningless:
-                notes[name] = _LEFT_OUT if value is None else as_annotation(value)
+        parts = {"placement": placement, "template": template, "confidential": spec.pop("confidential", False)}
+        for name, (path, default) in ANNOTATED.items():
+            value = _pop(parts, path)
+            is_meaningless = path[0] == "template" and (
+                not template or (template.get("hostNetwork") and path[1] not in gpus.FIELDS)
+            )
+            if (value != default or name in kept.defaults) and not is_meaningless:
+                annotations[name] = _LEFT_OUT if value is None else as_annotation(value)
         if spec.pop("together", False) or kept.wishes.get("together") is False:
-            notes[TOGETHER] = "true"
+            annotations[TOGETHER] = "true"
         labels: Obj = {}
         if template:
-            described = kept.metadata | (template.pop("metadata", None) or {})
-            labels = described["labels"] = described.get("labels") or {LABEL_WORKLOAD: metadata["name"]}
-            spec["template"] = {"metadata": described, "spec": pod_of(template, placement, self._pods(metadata, labels), kept)}
+            pod_metadata = kept.metadata | (template.pop("metadata", None) or {})
+            labels = pod_metadata["labels"] = pod_metadata.get("labels") or {LABEL_WORKLOAD: metadata["name"]}
+            spec["template"] = {"metadata": pod_metadata, "spec": pod_of(template, placement, self._pods(metadata, labels), kept)}
         change(spec, labels, kept.own)
         spec |= kept.own
         for name in (name for name in self._read if name in spec and isinstance(kept.unread.get(name), dict)):
             spec[name] = _joined(spec[name], _beside(kept.unread[name], _READ[name]))
-        if notes:
-            metadata["annotations"] = notes
+        if annotations:
+            metadata["annotations"] = annotations
         else:
             metadata.pop("annotations", None)
         rest = {name: value for name, value in workload.items() if name != "status"}
         return {**rest, "apiVersion": self.api_version, "kind": self.kind, "metadata": metadata, "spec": spec}
 
     def kept_of(self, workload: Obj) -> Obj:
-        """Returns what was written of its spec and means nothing here."""
+        """Returns the fields of the written spec that have no effect here."""
         return self.noted(workload).own
 
     def unheard(self, workload: Obj) -> Iterator[tuple[Path, str]]:
-        """Yields what ``workload`` asks for in vain, as far as that depends on more than one field."""
+        """Yields the fields of ``workload`` that have no effect, where that depends on more than one field."""
         kept = self.noted(workload)
         template = (workload.get("spec") or {}).get("template") or {}
         if template and "selector" in kept.own and not self.pods_of(workload).are_found_by(kept.own["selector"]):
@@ -201,11 +209,11 @@ class PodOwner(NamedTuple):
             )
         for index, init in enumerate(template.get("initContainers") or ()):
             where, written = ("spec", "template", "spec", "initContainers", index), kept.containers.get(init["name"], {})
-            whole = "is ignored: it gets what all containers request together, which is"
-            if more := larger(written, template):
-                yield (*where, "resources"), f"{SMALLER} {' and '.join(more)}"
-            elif other := unlike(written, template):
-                yield (*where, "resources"), f"{whole} another amount of {' and '.join(other)}"
+            gets_total = "is ignored: it gets what all containers request together, which is"
+            if larger_resources := larger(written, template):
+                yield (*where, "resources"), f"{SMALLER} {' and '.join(larger_resources)}"
+            elif other_resources := unlike(written, template):
+                yield (*where, "resources"), f"{gets_total} another amount of {' and '.join(other_resources)}"
             if written.get("ports"):
                 yield (*where, "ports"), "is ignored: only a container that keeps running has ports"
         for kind in ("initContainers", "containers"):
@@ -235,7 +243,7 @@ def written_at(path: Path) -> Path:
         case ("spec", "template", "metadata", *_):
             return path
         case ("spec", "template", "podRules", *rest) | ("spec", "template", *rest):
-            return _annotation(path) or ("spec", "template", "spec", *rest)
+            return _annotation_path(path) or ("spec", "template", "spec", *rest)
         case ("spec", "placement", ("nodeSelector" | "tolerations") as name, *rest):
             return ("spec", "template", "spec", name, *(rest if name == "nodeSelector" else ()))
         case ("spec", "together"):
@@ -243,23 +251,23 @@ def written_at(path: Path) -> Path:
         case ("spec", "placement", "nodeAffinity", *rest):
             return ("spec", "template", "spec", "affinity", "nodeAffinity", REQUIRED, "nodeSelectorTerms", *rest)
         case ("spec", "placement" | "confidential", *_):
-            return _annotation(path) or ("spec", "template", "spec", "affinity")
+            return _annotation_path(path) or ("spec", "template", "spec", "affinity")
     return path
 
 
 def _beside(value: object, read: Obj) -> Obj:
     """Returns the parts of ``value`` that ``read`` does not name."""
-    given = value if isinstance(value, dict) else {}
-    below = {name: rest for name, inner in read.items() if inner and (rest := _beside(given.get(name), inner))}
-    return {name: one for name, one in given.items() if name not in read and one is not None} | below
+    fields = value if isinstance(value, dict) else {}
+    below = {name: rest for name, inner in read.items() if inner and (rest := _beside(fields.get(name), inner))}
+    return {name: field for name, field in fields.items() if name not in read and field is not None} | below
 
 
 def _joined(part: Obj, beside: Obj) -> Obj:
     """Returns ``part`` with what :func:`_beside` took out of it."""
-    return beside | {name: _joined(one, beside[name]) if name in beside else one for name, one in part.items()}
+    return beside | {name: _joined(value, beside[name]) if name in beside else value for name, value in part.items()}
 
 
-def _annotation(path: Path) -> Path:
+def _annotation_path(path: Path) -> Path:
     return next((("metadata", "annotations", name) for name, (place, _) in ANNOTATED.items() if path[1:] == place), ())
 
 

@@ -12,10 +12,10 @@ from veil.types import Obj
 PLACING = ("nodeSelector", "tolerations", "affinity", CONSTRAINTS)
 """These fields of a pod say where it goes."""
 
-_ONE_A_NODE = rule("Node")
-"""A Workload says this rule as antiAffinity, which nodes of every version know."""
+_ONE_PER_NODE = rule("Node")
+"""A Workload expresses this rule as antiAffinity, which nodes of every version know."""
 
-_UNHEARD_PREFERENCES = {
+_IGNORED_PREFERENCES = {
     "nodeAffinity": "the policy alone ranks nodes: require the labels, or set the annotation veil.dev/policy",
     "podAffinity": "Veil does not draw pods to each other: put the containers into one pod",
 }
@@ -27,15 +27,15 @@ class _Meaning(NamedTuple):
 
     @property
     def placement(self) -> Obj:
-        apart = strictest(one for one in self.rules if one != _ONE_A_NODE)
-        fields = {"antiAffinity": _ONE_A_NODE in self.rules, "apart": apart, "nodeAffinity": self.nodes.terms}
+        apart = strictest(apart_rule for apart_rule in self.rules if apart_rule != _ONE_PER_NODE)
+        fields = {"antiAffinity": _ONE_PER_NODE in self.rules, "apart": apart, "nodeAffinity": self.nodes.terms}
         return {name: value for name, value in fields.items() if value}
 
 
 def placement_of(pod: Obj, own: OwnPods) -> tuple[Obj, Obj]:
     """Returns the placement, taken out of ``pod``; and what of it is kept to be shown again.
 
-    An affinity that a Workload cannot say stays in ``pod``.
+    An affinity that a Workload cannot express stays in ``pod``.
     """
     kept: Obj = {CONSTRAINTS: pod.pop(CONSTRAINTS)} if CONSTRAINTS in pod else {}
     placement: Obj = {}
@@ -48,10 +48,10 @@ def placement_of(pod: Obj, own: OwnPods) -> tuple[Obj, Obj]:
         placement["tolerations"] = tolerated
     if "affinity" in pod and _meaning(pod, own, wishes=False) is not None:
         kept["affinity"] = pod.pop("affinity")
-    if meant := _meaning(kept, own, wishes=True):
-        placement |= meant.placement
+    if meaning := _meaning(kept, own, wishes=True):
+        placement |= meaning.placement
         if isinstance(selector, dict):
-            selector = {**meant.nodes.selector, **selector}
+            selector = {**meaning.nodes.selector, **selector}
     if selector:
         placement["nodeSelector"] = selector
     return placement, {name: value for name, value in kept.items() if value or name in ("affinity", CONSTRAINTS)}
@@ -59,35 +59,39 @@ def placement_of(pod: Obj, own: OwnPods) -> tuple[Obj, Obj]:
 
 def apart_of(kept: Obj, own: OwnPods, *, wishes: bool) -> list[Obj]:
     """Returns ``placement.apart`` for what was ``kept`` of a pod; without ``wishes`` only its required anti-affinity counts."""
-    meant = _meaning(kept, own, wishes=wishes)
-    return list(meant.placement.get("apart", ())) if meant else []
+    meaning = _meaning(kept, own, wishes=wishes)
+    return list(meaning.placement.get("apart", ())) if meaning else []
 
 
 def shown(placement: Obj, own: OwnPods, kept: Obj, *, wishes: bool) -> Obj:
     """Returns the fields of a pod: the inverse of :func:`placement_of`. What was written is shown as long as it means the same.
 
-    ``wishes``: its constraints and preferences are a part of ``placement``, and were not set aside.
+    ``wishes`` is true if the pod's spread constraints and preferences are a part of ``placement``, and were not set aside.
     """
-    selector, meant = dict(placement.get("nodeSelector") or {}), _meaning(kept, own, wishes=wishes)
+    selector, meaning = dict(placement.get("nodeSelector") or {}), _meaning(kept, own, wishes=wishes)
     rules = {name: placement[name] for name in ("antiAffinity", "apart", "nodeAffinity") if placement.get(name)}
-    if meant is not None and meant.placement == rules and meant.nodes.selector.items() <= selector.items():
+    if meaning is not None and meaning.placement == rules and meaning.nodes.selector.items() <= selector.items():
         pod = {name: kept[name] for name in ("affinity", CONSTRAINTS) if name in kept}
-        selector = {name: value for name, value in selector.items() if name not in meant.nodes.selector}
+        selector = {name: value for name, value in selector.items() if name not in meaning.nodes.selector}
     else:
         pod = _fields_for(placement, own.labels)
     if selector := selector | kept.get("nodeSelector", {}):
         pod["nodeSelector"] = selector
-    wanted = (placement.get("tolerations") or {}).items()
-    written = [one for one in kept.get("tolerations", ()) if (taint := _taint_of(one)) is None or taint in [*wanted]]
-    plain = [taint for taint in wanted if taint not in map(_taint_of, written)]
-    tolerations = [{"key": key, "operator": "Equal", "value": value, "effect": "NoSchedule"} for key, value in plain]
+    tolerated = (placement.get("tolerations") or {}).items()
+    written = [
+        toleration
+        for toleration in kept.get("tolerations", ())
+        if (taint := _taint_of(toleration)) is None or taint in [*tolerated]
+    ]
+    unwritten = [taint for taint in tolerated if taint not in map(_taint_of, written)]
+    tolerations = [{"key": key, "operator": "Equal", "value": value, "effect": "NoSchedule"} for key, value in unwritten]
     if tolerations := [*tolerations, *written]:
         pod["tolerations"] = tolerations
     return pod
 
 
 def _fields_for(placement: Obj, labels: Obj) -> Obj:
-    rules = [*([_ONE_A_NODE] if placement.get("antiAffinity") else []), *placement.get("apart", ())]
+    rules = [*([_ONE_PER_NODE] if placement.get("antiAffinity") else []), *placement.get("apart", ())]
     anti_affinity, constraints = fields_for(rules, labels)
     affinity: Obj = {"podAntiAffinity": anti_affinity} if anti_affinity else {}
     if terms := placement.get("nodeAffinity"):
@@ -98,32 +102,32 @@ def _fields_for(placement: Obj, labels: Obj) -> Obj:
 def reads_back_as(placement: Obj) -> Obj:
     """Returns what a valid ``placement`` becomes when it is shown as a pod's fields and these are read. It means the same."""
     own = OwnPods({})
-    read, _ = placement_of(shown(placement, own, {}, wishes=True), own)
+    reread, _ = placement_of(shown(placement, own, {}, wishes=True), own)
     annotated = ("policy", "region", "vouchedLabels", "organisations")
-    return {name: value for name, value in placement.items() if name in annotated} | read
+    return {name: value for name, value in placement.items() if name in annotated} | reread
 
 
 def unmet(kept: Obj, own: OwnPods) -> Iterator[tuple[Path, str]]:
-    """Yields where the ``kept`` fields of a pod ask for something, and why nothing comes of it."""
+    """Yields each of a pod's ``kept`` fields that has no effect, with the reason."""
     yield from ((wish.path, wish.remark) for wish in wishes_of(kept, own) if wish.rule is None)
     affinity = kept.get("affinity")
     if isinstance(affinity, dict) and required_of(affinity.get("podAntiAffinity", {}), own) is None:
         yield ("affinity", "podAntiAffinity"), "Veil keeps only the pods of this workload apart, in its own namespace"
-    for kind, why in _UNHEARD_PREFERENCES.items() if isinstance(affinity, dict) else ():
+    for kind, why in _IGNORED_PREFERENCES.items() if isinstance(affinity, dict) else ():
         if isinstance(part := kept["affinity"].get(kind), dict) and part.get(PREFERRED):
             yield ("affinity", kind, PREFERRED), why
 
 
 def selects(selector: Any, labels: Obj) -> bool:
     """True if a written selector still finds the pods: the template may have been changed since, as a Workload's."""
-    matched = selector.get("matchLabels") if isinstance(selector, dict) else None
-    if matched is None and isinstance(selector, dict) and selector.get("matchExpressions"):
+    match_labels = selector.get("matchLabels") if isinstance(selector, dict) else None
+    if match_labels is None and isinstance(selector, dict) and selector.get("matchExpressions"):
         return OwnPods(labels).are_found_by(selector)
-    return isinstance(matched, dict) and matched.items() <= labels.items()
+    return isinstance(match_labels, dict) and match_labels.items() <= labels.items()
 
 
 def _meaning(pod: Obj, own: OwnPods, *, wishes: bool) -> _Meaning | None:
-    """Returns what a pod's affinity and constraints mean; None if it requires what cannot be said here."""
+    """Returns what a pod's affinity and constraints mean; None if it requires what a Workload cannot express."""
     affinity = pod.get("affinity", {})
     if not isinstance(affinity, dict):
         return None
@@ -143,7 +147,7 @@ def _taint_of(toleration: Any) -> tuple[str, Any] | None:
 
 
 def _tolerations(listed: Any) -> tuple[Obj, list[Any]]:
-    """Returns the tolerations that name a value, as a Workload has them; and all as written, unless these say it all."""
+    """Returns the tolerations that name a value, in a Workload's form; and the written list, if that form loses any of it."""
     items = listed if isinstance(listed, list) else [listed]
     taints = [taint for item in items if (taint := _taint_of(item))]
     is_plain = len(taints) == len(items) and all(

@@ -1,7 +1,7 @@
 """Decides whether an object's pods run by Kubernetes' rules, and writes that into its template as ``podRules``. Pure.
 
 The rules change what ``$$`` means and what a pod calls itself, so they can change a password or a database's identity. Hence
-only a new object of Kubernetes' kinds gets them unasked, and a stored one keeps its own until an annotation chooses others.
+only a new object of Kubernetes' kinds gets them by default, and a stored one keeps its own until an annotation chooses others.
 The translation knows neither the stored object nor the cluster, so the node that writes the object decides.
 """
 
@@ -23,7 +23,7 @@ KUBERNETES, VEIL = "Kubernetes", "Veil"
 _OWNERS = (deployments.OWNER, daemonsets.OWNER, statefulsets.OWNER, jobs.OWNER, bare_pods.OWNER)
 _OLD_BACKOFF_MAX = 1000
 _CHOOSE = f"set the annotation {CHOSEN_RULES}"
-_RAISE = (
+_RAISE_LEAST_VERSION = (
     f"ask an administrator to run `veil policy set --least-version {compatibility.POD_RULES.version}` once all nodes are updated"
 )
 
@@ -31,7 +31,7 @@ _RAISE = (
 def with_pod_rules(new: Obj, live: Obj | None, *, as_kubernetes: bool, are_known: bool) -> Obj:
     """Returns ``new``, which no schema has checked yet, with the rules that it is to have. Raises ManifestInvalid.
 
-    ``as_kubernetes``: its author wrote one of Kubernetes' kinds. ``are_known``: all nodes know the rules.
+    ``as_kubernetes`` is true if its author wrote one of Kubernetes' kinds, and ``are_known`` if all nodes know the rules.
     """
     workload, template, stored = _workload(new), _template(new), _template(live)
     if not template or POOL in template:
@@ -58,16 +58,16 @@ def check_pod_rules(new: Obj, live: Obj | None, *, as_kubernetes: bool, are_know
     is_changed = template != _template(live)  # a stored template may be malformed
     if is_changed and not are_known and (field := next(_new_fields(template), "")):
         message = f"the cluster allows nodes before {compatibility.POD_RULES.version}, which do not know {field}"
-        raise ManifestInvalid([FieldError("", message)], hint=_RAISE)
+        raise ManifestInvalid([FieldError("", message)], hint=_RAISE_LEAST_VERSION)
     has_dollars = is_changed and not _chosen(new) and not template.get("once") and depends_on_rules(template)
     if POD_RULES in template:
-        is_news = has_dollars and not _template(live)
-        return ("$$ in a command or variable is one $, as in Kubernetes: for two, write $$$$",) if is_news else ()
-    way_out = f"{_CHOOSE} to {KUBERNETES}, which replaces the pods" if are_known else _RAISE
-    asked, before = _naming(_workload(new)), _naming(_workload(live))
-    warnings = [f"{name} is ignored: {way_out}" for name in asked if asked[name] != before.get(name)]
+        is_new = has_dollars and not _template(live)
+        return ("$$ in a command or variable is one $, as in Kubernetes: for two, write $$$$",) if is_new else ()
+    remedy = f"{_CHOOSE} to {KUBERNETES}, which replaces the pods" if are_known else _RAISE_LEAST_VERSION
+    names, stored_names = _naming(_workload(new)), _naming(_workload(live))
+    warnings = [f"{name} is ignored: {remedy}" for name in names if names[name] != stored_names.get(name)]
     if has_dollars and as_kubernetes:
-        warnings.append(f"$$ stays two signs here, unlike in Kubernetes: {way_out}")
+        warnings.append(f"$$ stays two signs here, unlike in Kubernetes: {remedy}")
     return tuple(warnings)
 
 
@@ -84,19 +84,22 @@ def depends_on_rules(pod: Obj) -> bool:
 
 
 def _rules(workload: Obj, stored: Obj) -> Obj:
-    """Kubernetes lets neither serviceName nor completionMode change, so a write without them keeps them."""
+    """Returns the value of ``podRules``.
+
+    Kubernetes lets neither serviceName nor completionMode change, so a write without them keeps the stored ones.
+    """
     rules, before = _naming(workload), _mapping(stored.get(POD_RULES))
-    notes = _notes(workload)
+    annotated = _notes(workload)
     if workload["spec"].get("ordered"):  # a StatefulSet names its pods itself
-        rules |= {"hostname": "", "subdomain": statefulsets.OWNER.kept_of(notes).get("serviceName", before.get("subdomain"))}
-    mode = jobs.OWNER.kept_of(notes).get("completionMode")
+        rules |= {"hostname": "", "subdomain": statefulsets.OWNER.kept_of(annotated).get("serviceName", before.get("subdomain"))}
+    mode = jobs.OWNER.kept_of(annotated).get("completionMode")
     if mode == "Indexed" or (mode is None and before.get("indexed")):
         rules |= {"hostname": "", "indexed": True}
     return {name: value for name, value in rules.items() if value}
 
 
 def _naming(workload: Obj) -> Obj:
-    """Returns the names that the translation has kept."""
+    """Returns the pod's fields of NAMING, such as hostname, which the translation has kept in its annotation."""
     kept: Obj = {}
     for owner in _OWNERS:
         kept |= owner.noted(_notes(workload)).pod

@@ -41,7 +41,7 @@ _HOST_USERS = "hostUsers"
 _CONTEXT, _READ_ONLY = "securityContext", "readOnlyRootFilesystem"
 
 NUMBER, OWN_NAME = "Number", "Name"
-"""The values of a template's ``identity``.
+"""These are the values of a template's ``identity``.
 
 With NUMBER its programs know themselves by their replica's number. With OWN_NAME its only replica has the workload's name, as a
 Pod without an owner does.
@@ -79,14 +79,16 @@ class IgnoredFields:
         self.pod: Obj = {}
         self.containers: dict[str, Obj] = {}
         self.wishes: dict[str, bool] = {}
-        """Says of ``apart`` and ``together`` whether the spec has them from a wish that a cluster may set aside
-        (:mod:`veil.manifest.kubernetes.wishes`): true if it has, false if the wish is set aside."""
+        """Notes whether the spec has ``apart`` and ``together`` from a wish (:mod:`veil.manifest.kubernetes.wishes`).
+
+        True means that it has, and false that the cluster has set the wish aside.
+        """
         self.datasets: dict[str, bool] = {}
         """Has the names of the volumes that were written with ``dataset``; the other datasets are shown as ``csi``."""
         self.unread: Obj = {}
         """Has the fields that stood between those that the translation reads, nested as they were in the spec."""
         self.defaults: dict[str, str] = {}
-        """Has the annotations that were written with the value that holds without them."""
+        """Has the annotations that were written with their default value."""
 
     def text(self, own: str) -> str:
         """Returns the annotation's JSON, with the object's own fields under the key ``own``; empty if nothing is kept."""

@@ -1,6 +1,6 @@
-"""Finds writes whose requests and limits only say in other words what a Workload has. Pure.
+"""Finds writes whose requests and limits have the amounts that a Workload has already, spelled differently. Pure.
 
-Resources that are sealed anew replace all replicas. So such a write leaves the stored ones as they are.
+Sealing the resources again would replace all replicas. So such a write leaves the stored ones as they are.
 """
 
 from veil.manifest.kubernetes.init_resources import in_annotation
@@ -10,9 +10,10 @@ from veil.types import Obj
 
 
 def with_stored_resources(new: Obj, live: Obj) -> Obj:
-    """Returns ``new`` with the template of ``live`` if that is the same in other words; otherwise ``new`` itself.
+    """Returns ``new`` with the template of ``live`` if both differ only in spelling; otherwise ``new`` itself.
 
-    Both specs are as the API shows them. Where ``live`` lacks what its author wrote, all that reserves as much is the same.
+    Both specs are as the API shows them. Where ``live`` lacks the figures that its author wrote, any template that reserves as
+    much counts as the same.
     """
     template, stored = ((obj.get("spec") or {}).get("template") if obj["kind"] == "Workload" else None for obj in (new, live))
     if not template or not stored or template == stored or with_resources(template, {}) != _bare(stored):

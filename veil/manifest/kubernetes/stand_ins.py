@@ -1,4 +1,7 @@
-"""A replica's node knows neither a pod's uid nor its service account. Variables that ask for them are stored with stand-ins."""
+"""Replaces the variables that ask for a pod's uid or service account, because a replica's node knows neither.
+
+The *stand-in* for the uid is the pod's name. For the account it is the name in the manifest, or "default".
+"""
 
 from typing import Any
 
@@ -6,29 +9,34 @@ from veil.kube_rules.selectors import dig
 from veil.types import Obj
 
 KEPT = "fieldRefs"
-"""What is kept of a container has each such ``fieldRef`` here, by its variable's name."""
+"""A container's ignored fields have each replaced ``fieldRef`` under this key, by its variable's name."""
 
 UID, _ACCOUNT = "metadata.uid", "spec.serviceAccountName"
 
 
 def replaced(variables: list[Any], pod: Obj) -> tuple[list[Any], Obj]:
     """Returns the variables to store, and what to keep of them. ``pod`` has the fields without effect."""
-    stand_ins = [(one, _stand_in(one, pod)) for one in variables]
-    return [new or one for one, new in stand_ins], {one["name"]: one["valueFrom"]["fieldRef"] for one, new in stand_ins if new}
+    stand_ins = [(variable, _stand_in(variable, pod)) for variable in variables]
+    return [stand_in or variable for variable, stand_in in stand_ins], {
+        variable["name"]: variable["valueFrom"]["fieldRef"] for variable, stand_in in stand_ins if stand_in
+    }
 
 
 def restored(variables: list[Obj], kept: Any, pod: Obj) -> list[Obj]:
     """Returns the variables as they were written, where their stand-ins are still stored."""
-    written = [{"name": one["name"], "valueFrom": {"fieldRef": dig(kept, [one["name"]])}} for one in variables]
-    return [was if _stand_in(was, pod) == one else one for one, was in zip(variables, written, strict=True)]
+    written = [{"name": variable["name"], "valueFrom": {"fieldRef": dig(kept, [variable["name"]])}} for variable in variables]
+    return [
+        original if _stand_in(original, pod) == variable else variable
+        for variable, original in zip(variables, written, strict=True)
+    ]
 
 
 def asks_for_uid(kept: Any) -> bool:
-    return isinstance(kept, dict) and any(dig(one, ["fieldPath"]) == UID for one in kept.values())
+    return isinstance(kept, dict) and any(dig(field_ref, ["fieldPath"]) == UID for field_ref in kept.values())
 
 
 def _stand_in(variable: Any, pod: Obj) -> Obj | None:
-    """A malformed variable has none, and is left to the schema."""
+    """Returns the variable to store in place of ``variable``; None if it needs none, or is malformed and left to the schema."""
     path = dig(variable, ["valueFrom", "fieldRef", "fieldPath"])
     if path not in (UID, _ACCOUNT) or variable.keys() != {"name", "valueFrom"}:
         return None

@@ -59,16 +59,18 @@ def _retention_fields(policy: object) -> Obj:
     """Returns the Workload's fields for a retention policy. What is malformed is left to the schema."""
     if not isinstance(policy, dict):
         return {} if policy is None else {_RETENTION_FIELDS["whenDeleted"]: [policy]}
-    said = {name: value for name, value in policy.items() if name not in _RETENTION_FIELDS or value not in ("Retain", "", None)}
-    return {str(_RETENTION_FIELDS.get(name, name)): value == "Delete" or [value] for name, value in said.items()}
+    non_default = {
+        name: value for name, value in policy.items() if name not in _RETENTION_FIELDS or value not in ("Retain", "", None)
+    }
+    return {str(_RETENTION_FIELDS.get(name, name)): value == "Delete" or [value] for name, value in non_default.items()}
 
 
 def _retention(spec: Obj, written: object) -> Obj:
-    """Takes the fields of the retention policy out of ``spec``, and returns that: what was ``written``, if it says the same."""
-    ends = {name: spec.pop(field, False) for name, field in _RETENTION_FIELDS.items()}
-    if _retention_fields(written) == {_RETENTION_FIELDS[name]: True for name in ends if ends[name]}:
+    """Takes the fields of the retention policy out of ``spec``, and returns the policy: as ``written``, if that is equivalent."""
+    deletes = {name: spec.pop(field, False) for name, field in _RETENTION_FIELDS.items()}
+    if _retention_fields(written) == {_RETENTION_FIELDS[name]: True for name in deletes if deletes[name]}:
         return {} if written is None else {RETENTION: written}
-    return {RETENTION: {name: "Delete" if is_set else "Retain" for name, is_set in ends.items()}}
+    return {RETENTION: {name: "Delete" if is_set else "Retain" for name, is_set in deletes.items()}}
 
 
 def _ours(spec: Obj, claims: object) -> None:
@@ -80,8 +82,8 @@ def _ours(spec: Obj, claims: object) -> None:
     rolling = (strategy.get("rollingUpdate") or {}) if isinstance(strategy, dict) else {}
     if isinstance(rolling, dict) and rolling.get("partition"):
         spec["partition"] = rolling["partition"]
-    if unlike := _unlike_ours(strategy):
-        spec["strategy"] = unlike
+    if unsupported := _unsupported_strategy(strategy):
+        spec["strategy"] = unsupported
     template = spec.get("template")
     if not isinstance(template, dict):
         return
@@ -91,9 +93,11 @@ def _ours(spec: Obj, claims: object) -> None:
         template["volumes"] = [*volumes, *(map(_volume, claims) if isinstance(claims, list) else [{"claim": claims}])]
 
 
-def _unlike_ours(strategy: object) -> object:
-    """Returns what of an updateStrategy the schema is to refuse: here replicas are replaced one by one, from the highest number
-    down."""
+def _unsupported_strategy(strategy: object) -> object:
+    """Returns the part of an updateStrategy that the schema is to refuse.
+
+    Veil replaces replicas one by one, from the highest number down.
+    """
     if not isinstance(strategy, dict):
         return strategy
     return {"type": strategy["type"]} if strategy.get("type", "RollingUpdate") != "RollingUpdate" else {}
@@ -102,10 +106,10 @@ def _unlike_ours(strategy: object) -> object:
 def _volume(claim: object) -> Obj:
     """Returns a claim template as a volume. What is malformed, or asks for more than a directory, is left to the schema."""
     try:
-        asked = dict(claim["spec"])  # type: ignore[index]
-        size = asked.pop("resources")["requests"]["storage"]
-        more = {name: value for name, value in asked.items() if name not in FIELDS}
-        return {"name": claim["metadata"]["name"], "claim": {"size": size, **more}}  # type: ignore[index]
+        claim_spec = dict(claim["spec"])  # type: ignore[index]
+        size = claim_spec.pop("resources")["requests"]["storage"]
+        other_fields = {name: value for name, value in claim_spec.items() if name not in FIELDS}
+        return {"name": claim["metadata"]["name"], "claim": {"size": size, **other_fields}}  # type: ignore[index]
     except (KeyError, TypeError, ValueError):
         return {"claim": claim}
 
@@ -132,18 +136,24 @@ def statefulset_of(workload: Obj) -> Obj:
                 is_same = isinstance(written, list) and [_volume(claim) for claim in written] == claims
                 spec[TEMPLATES] = written if is_same else [_claim(volume, written) for volume in claims]
 
-    shown = OWNER.shown(workload, change)
-    return shown | ({"status": status_of(workload)} if "status" in workload else {})
+    statefulset = OWNER.shown(workload, change)
+    return statefulset | ({"status": status_of(workload)} if "status" in workload else {})
 
 
 def _claim(volume: Obj, written: object) -> Obj:
-    """It keeps the metadata that was written: a patch writes back what is shown, and annotations ask for copies."""
-    known = [one for one in written if _volume(one).get("name") == volume["name"]] if isinstance(written, list) else []
-    return {"metadata": known[0]["metadata"] if known else {"name": volume["name"]}, "spec": asked_of(volume["claim"]["size"])}
+    """Returns a volume as a claim template.
+
+    It keeps the metadata that was written: a patch writes back what is shown, and the annotations may ask for backups.
+    """
+    matching = [claim for claim in written if _volume(claim).get("name") == volume["name"]] if isinstance(written, list) else []
+    return {
+        "metadata": matching[0]["metadata"] if matching else {"name": volume["name"]},
+        "spec": asked_of(volume["claim"]["size"]),
+    }
 
 
 def claim_metadata(workload: Obj, volume: str) -> Obj:
-    """Returns the labels and annotations that Kubernetes gives the claims of a volume, as far as this node was told them."""
+    """Returns the labels and annotations that Kubernetes gives the claims of a volume, as far as this node has them."""
     kept = OWNER.kept_of(workload)
     annotations = _texts((_claim_template(kept, volume).get("metadata") or {}).get("annotations"))
     return {"labels": _claim_labels(kept, volume)[0], "annotations": annotations}
@@ -151,16 +161,22 @@ def claim_metadata(workload: Obj, volume: str) -> Obj:
 
 def _claim_labels(kept: Obj, volume: str) -> tuple[dict[str, str], list[str]]:
     """Returns the labels of the selector and the claim template, and the names of those that a claim cannot have."""
-    selected = selector.get("matchLabels") if isinstance(selector := kept.get("selector"), dict) else None
-    given = _texts(selected) | _texts((_claim_template(kept, volume).get("metadata") or {}).get("labels")) | _texts(selected)
-    labels = schemas.schema(CLAIM)["properties"]["metadata"]["properties"]["labels"]
+    match_labels = selector.get("matchLabels") if isinstance(selector := kept.get("selector"), dict) else None
+    wanted = (
+        _texts(match_labels) | _texts((_claim_template(kept, volume).get("metadata") or {}).get("labels")) | _texts(match_labels)
+    )
+    label_schema = schemas.schema(CLAIM)["properties"]["metadata"]["properties"]["labels"]
 
     def fits(text: str, part: Schema) -> bool:
         return len(text) <= part["maxLength"] and re.fullmatch(part["pattern"], text) is not None
 
-    valid = [name for name in given if fits(name, labels["propertyNames"]) and fits(given[name], labels["additionalProperties"])]
-    taken = {name: given[name] for name in valid[: LABELS_MAX - 1]}
-    return taken, [name for name in given if name not in taken]
+    valid = [
+        name
+        for name in wanted
+        if fits(name, label_schema["propertyNames"]) and fits(wanted[name], label_schema["additionalProperties"])
+    ]
+    accepted = {name: wanted[name] for name in valid[: LABELS_MAX - 1]}
+    return accepted, [name for name in wanted if name not in accepted]
 
 
 def claim_spec(workload: Obj, volume: str, size: object) -> Obj:
@@ -172,23 +188,25 @@ def claim_spec(workload: Obj, volume: str, size: object) -> Obj:
 
 def _claim_template(kept: Obj, volume: str) -> Obj:
     written = kept.get(TEMPLATES)
-    found: Obj = next((one for one in written if _volume(one).get("name") == volume), {}) if isinstance(written, list) else {}
-    return found
+    template: Obj = (
+        next((claim for claim in written if _volume(claim).get("name") == volume), {}) if isinstance(written, list) else {}
+    )
+    return template
 
 
-def _texts(given: object) -> dict[str, str]:
-    return {str(name): str(value) for name, value in given.items()} if isinstance(given, dict) else {}
+def _texts(mapping: object) -> dict[str, str]:
+    return {str(name): str(value) for name, value in mapping.items()} if isinstance(mapping, dict) else {}
 
 
 def status_of(workload: Obj) -> Obj:
     """Returns what `kubectl get statefulsets` and `kubectl rollout status` look at. The API adds the revisions."""
     status = workload["status"] or {}
-    shown = {"replicas": 0} | {key: value for key, value in status.items() if key not in ("data", "restoring", "byClaims")}
-    return shown | {"availableReplicas": available_of(status), "currentReplicas": int(status.get("updatedReplicas", 0))}
+    own_status = {"replicas": 0} | {key: value for key, value in status.items() if key not in ("data", "restoring", "byClaims")}
+    return own_status | {"availableReplicas": available_of(status), "currentReplicas": int(status.get("updatedReplicas", 0))}
 
 
 def ignored(workload: Obj) -> Iterator[tuple[Path, str]]:
-    """Yields where the StatefulSet that ``workload`` was written as asks for something, and why nothing comes of it."""
+    """Yields each field of the StatefulSet behind ``workload`` that has no effect, with the reason."""
     yield from OWNER.unheard(workload)
     for name in filter(OWNER.noted(workload).pod.get, ("hostname", "subdomain")):
         yield ("spec", "template", "spec", name), "is ignored: a StatefulSet names its pods by their numbers and its serviceName"

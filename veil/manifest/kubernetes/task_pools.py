@@ -15,7 +15,7 @@ from veil.types import Obj
 KIND = "TaskPool"
 
 POOL = "taskPool"
-"""A slot's template has this field. The status of a task, and of its Instances, names their pool in it."""
+"""A slot's template has this field. The status of a task, and of its Instances, has it too, with the name of their pool."""
 
 SLOTS_MAX = 100
 IDLE_MAX_S = 86400
@@ -84,8 +84,8 @@ def is_task(obj: Obj) -> bool:
 
 def bounds_of(pool: Obj) -> PoolBounds:
     """Returns a stored pool's bounds, with the default for a label that is out of range."""
-    found = ((_figure(pool, bound), bound) for bound in _BOUNDS.values())
-    return PoolBounds(*(bound.default if figure is None else figure for figure, bound in found))
+    figures = ((_figure(pool, bound), bound) for bound in _BOUNDS.values())
+    return PoolBounds(*(bound.default if figure is None else figure for figure, bound in figures))
 
 
 def _figure(pool: Obj, bound: _Bound) -> int | None:
@@ -101,11 +101,14 @@ def workload_of(pool: Obj) -> Obj:
         return new
     rest = {name: value for name, value in spec.items() if value is not None}
     labels = labels | {bound.label: str(rest.pop(field, bound.default)) for field, bound in _BOUNDS.items()}
-    room = {"name": "slot", "image": rest.pop("image", _NO_IMAGE), "resources": {"requests": rest.pop("slot", {})}}
-    template = {name: rest.pop(name) for name in _OF_TEMPLATE if name in rest} | {"network": "none", "containers": [room]}
-    ours = {"confidential": True, "ordered": True, "parallel": True, "placement": rest.pop("placement", {})}
+    slot_container = {"name": "slot", "image": rest.pop("image", _NO_IMAGE), "resources": {"requests": rest.pop("slot", {})}}
+    template = {name: rest.pop(name) for name in _OF_TEMPLATE if name in rest} | {
+        "network": "none",
+        "containers": [slot_container],
+    }
+    workload_spec = {"confidential": True, "ordered": True, "parallel": True, "placement": rest.pop("placement", {})}
     template[POOL] = {"selector": ""} | rest
-    return new | {"metadata": metadata | {"labels": labels}, "spec": ours | {"template": template}}
+    return new | {"metadata": metadata | {"labels": labels}, "spec": workload_spec | {"template": template}}
 
 
 def pool_of(workload: Obj) -> Obj:
@@ -113,20 +116,22 @@ def pool_of(workload: Obj) -> Obj:
     spec: Obj = dict(zip(_BOUNDS, bounds_of(workload), strict=True))
     spec["placement"] = workload["spec"].get("placement", {})
     if template := workload["spec"].get("template"):
-        room = template["containers"][0]
+        slot_container = template["containers"][0]
         spec |= template.get(POOL, {}) | {name: template[name] for name in _OF_TEMPLATE if name in template}
-        spec |= {"slot": _size(room)} | ({"image": room["image"]} if room["image"] != _NO_IMAGE else {})
+        spec |= {"slot": _size(slot_container)} | (
+            {"image": slot_container["image"]} if slot_container["image"] != _NO_IMAGE else {}
+        )
     labels = {name: value for name, value in workload["metadata"]["labels"].items() if name not in _FIELDS}
     metadata = {name: value for name, value in (workload["metadata"] | {"labels": labels}).items() if value != {}}
-    known = workload.get("status") or {}
-    status = {name: known[name] for name in ("observedGeneration", "conditions") if name in known}
-    status |= {"readySlots": known["readyReplicas"]} if "readyReplicas" in known else {}
+    workload_status = workload.get("status") or {}
+    status = {name: workload_status[name] for name in ("observedGeneration", "conditions") if name in workload_status}
+    status |= {"readySlots": workload_status["readyReplicas"]} if "readyReplicas" in workload_status else {}
     status["slots"] = workload["spec"].get("replicas", 1)
     return workload | {"kind": KIND, "metadata": metadata, "spec": spec, "status": status}
 
 
-def _size(room: Obj) -> Obj:
-    return dict(room.get("resources", {}).get("requests", {}))
+def _size(slot_container: Obj) -> Obj:
+    return dict(slot_container.get("resources", {}).get("requests", {}))
 
 
 def broken(workload: Obj) -> Iterator[tuple[Path, str]]:
@@ -137,7 +142,7 @@ def broken(workload: Obj) -> Iterator[tuple[Path, str]]:
     if not (is_pool(workload) and POOL in template and workload["spec"].get("ordered")):
         yield ("spec", "template", POOL), f"and the label {_BOUNDS['maxSlots'].label} belong to a {KIND}: write that kind"
         return
-    for bound in (one for one in _BOUNDS.values() if _figure(workload, one) is None):
+    for bound in (candidate for candidate in _BOUNDS.values() if _figure(workload, candidate) is None):
         yield ("metadata", "labels", bound.label), f"must be a whole number from 0 to {bound.most}"
     if (bounds := bounds_of(workload)).least > bounds.most:
         yield ("metadata", "labels", _BOUNDS["minSlots"].label), f"is more than maxSlots, which is {bounds.most}"
@@ -174,7 +179,10 @@ def schema() -> schemas.Schema:
     requests = template["containers"]["items"]["properties"]["resources"]["properties"]["requests"]
     fields = {
         **template[POOL]["properties"],
-        **{name: {"type": "integer", "default": one.default, "description": one.description} for name, one in _BOUNDS.items()},
+        **{
+            name: {"type": "integer", "default": bound.default, "description": bound.description}
+            for name, bound in _BOUNDS.items()
+        },
         "slot": requests | {"description": "What one slot reserves. Tasks share it by their own requests."},
         "volumes": template["volumes"] | {"description": "The claims, datasets and directories of nodes that tasks may mount."},
         "image": {"type": "string", "description": "With a dataset: an image that its site has approved. No slot runs it."},

@@ -12,28 +12,30 @@ LOCAL = "local"
 """All claims have this storage class."""
 
 IMAGE_FILES = "image-files"
-"""This class is LOCAL, but a new directory begins with what the first image has where it is mounted, as in Docker's named
-volumes."""
+"""This class is like LOCAL, but a new directory starts with the files that the first image has at its mount path.
+
+Docker's named volumes do the same.
+"""
 
 ONE_POD = "onePod"
-"""A claim with the access mode ReadWriteOncePod has this field where it travels with a template."""
+"""A claim with the access mode ReadWriteOncePod has this field where it is embedded in a template."""
 
-_COMES_TRUE = {
+_HONOURED_VALUES = {
     "accessModes": ("ReadWriteOnce", "ReadWriteOncePod"),
     "volumeMode": ("Filesystem",),
     "storageClassName": ("", LOCAL, IMAGE_FILES),
     "volumeName": ("",),
 }
-"""A claim can have these fields besides its size, and these of their values come true."""
+"""A claim can have these fields besides its size, and Veil honours these values of them."""
 
-FIELDS = tuple(_COMES_TRUE)
+FIELDS = tuple(_HONOURED_VALUES)
 
 
 def unmet(spec: Obj) -> Iterator[str]:
     """Yields the fields in which a claim asks for something and does not get it."""
-    for name, known in _COMES_TRUE.items():
-        said = spec.get(name) or []
-        if any(one not in known for one in (said if isinstance(said, list) else [said])):
+    for name, honoured in _HONOURED_VALUES.items():
+        asked = spec.get(name) or []
+        if any(value not in honoured for value in (asked if isinstance(asked, list) else [asked])):
             yield name
 
 
@@ -48,7 +50,7 @@ def is_for_one_pod(spec: Obj) -> bool:
 
 
 def asked_of(size: object) -> Obj:
-    """Returns the spec of a claim."""
+    """Returns the spec of a claim that asks for ``size``."""
     return {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}}
 
 
@@ -61,10 +63,12 @@ def size_of(spec: Obj) -> str | float:
 def named_claims(template: Obj) -> list[str]:
     """Returns the claims that a template names."""
     volumes = template.get("volumes") or ()
-    return list(dict.fromkeys(one["persistentVolumeClaim"]["claimName"] for one in volumes if "persistentVolumeClaim" in one))
+    return list(
+        dict.fromkeys(volume["persistentVolumeClaim"]["claimName"] for volume in volumes if "persistentVolumeClaim" in volume)
+    )
 
 
-# as a form: Kubernetes' apiVersion instead of ours
+# Kubernetes' form of a claim differs from ours only in its apiVersion.
 
 
 def ours(claim: Obj) -> Obj:
@@ -76,7 +80,7 @@ def shown(claim: Obj) -> Obj:
 
 
 def ignored(claim: Obj) -> Iterator[tuple[Path, str]]:
-    """Yields where a claim asks for something, and why nothing comes of it."""
+    """Yields each field of a claim that has no effect, with the reason."""
     for name in unmet(claim["spec"]):
         why = "pods that name it run on one node" if name == "accessModes" else "it is a directory of its node"
         yield ("spec", name), f"is ignored: {why}"

@@ -25,7 +25,7 @@ _KINDS: tuple[tuple[PodOwner, Callable[[Path], Path]], ...] = (
 
 
 def without_wishes(obj: Obj) -> tuple[Obj, list[Path]]:
-    """Returns an object that its schema allows without the rules that come from wishes, and where these were written."""
+    """Returns ``obj`` without the rules that come from wishes, and the paths of those wishes. ``obj`` must fit its schema."""
     if obj["kind"] == cronjobs.KIND:
         run, paths = without_wishes({"kind": "Workload", "metadata": {}, **obj["spec"]["workload"]})
         spec = {**obj["spec"], "workload": {name: run[name] for name in obj["spec"]["workload"]}}
@@ -38,11 +38,14 @@ def without_wishes(obj: Obj) -> tuple[Obj, list[Path]]:
 
 
 def with_pod_notes(workload: Obj, revision: Obj) -> Obj:
-    """Returns ``workload`` with what an earlier ``revision`` noted of its pods: its placement may come from wishes."""
+    """Returns ``workload`` with the ignored pod fields of an earlier ``revision``, whose placement may come from wishes."""
     for owner, _ in _KINDS:
-        was, kept = owner.noted(revision), owner.noted(workload)
-        if was.pod or was.wishes:
-            kept.pod, kept.wishes = was.pod, {name: value for name, value in kept.wishes.items() if name != "apart"} | was.wishes
+        earlier, kept = owner.noted(revision), owner.noted(workload)
+        if earlier.pod or earlier.wishes:
+            kept.pod, kept.wishes = (
+                earlier.pod,
+                {name: value for name, value in kept.wishes.items() if name != "apart"} | earlier.wishes,
+            )
             return owner.with_note(workload, kept)
     return workload
 
@@ -65,8 +68,8 @@ def _set_aside(owner: PodOwner, workload: Obj) -> tuple[Obj, list[Path]]:
 def remarks_on_groups(obj: Obj) -> list[tuple[Path, str]]:
     """Returns where ``together`` means something else in a valid object than its author may think."""
     if obj["kind"] == cronjobs.KIND:
-        of_runs = group_remarks(obj["spec"]["workload"]["spec"])
-        return [*_misplaced(obj), *((("spec", "workload", *path), remark) for path, remark in of_runs)]
+        run_remarks = group_remarks(obj["spec"]["workload"]["spec"])
+        return [*_misplaced(obj), *((("spec", "workload", *path), remark) for path, remark in run_remarks)]
     return [*_misplaced(obj), *group_remarks(obj["spec"])] if obj["kind"] == "Workload" else []
 
 

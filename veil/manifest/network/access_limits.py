@@ -101,9 +101,9 @@ def broken(obj: Obj) -> Iterator[tuple[Path, str]]:
     annotations: Obj = obj["metadata"].get("annotations") or {}
     if obj["kind"] == ingresses.KIND:
         way_out = "if everybody may reach the site; otherwise delete the Ingress, or check clients in the program"
-        yield from _class(("spec", "ingressClassName"), obj["spec"].get("ingressClassName", ""), way_out)
-        yield from _class(("metadata", "annotations", _CLASS), annotations.get(_CLASS, ""), way_out)
-        yield from _gateways(obj["spec"].get(ingresses.ROUTE, {}).get("parentRefs", ()))
+        yield from _broken_class(("spec", "ingressClassName"), obj["spec"].get("ingressClassName", ""), way_out)
+        yield from _broken_class(("metadata", "annotations", _CLASS), annotations.get(_CLASS, ""), way_out)
+        yield from _broken_gateways(obj["spec"].get(ingresses.ROUTE, {}).get("parentRefs", ()))
         names = [name for name in annotations if name != _CLASS and not ingresses.is_of_known_controller(name)]
     elif obj["kind"] == "Service" and obj["spec"].get("type") in OPENS:
         way_out = "if everybody may reach its ports; otherwise use the type ClusterIP"
@@ -120,7 +120,7 @@ def broken(obj: Obj) -> Iterator[tuple[Path, str]]:
 
 
 def of_service(obj: Obj) -> Iterator[tuple[Path, str]]:
-    """Yields the limits on access that a valid Service names besides: for the Ingresses that lead to it, or by its address."""
+    """Yields the limits on access that a valid Service may ask for by annotations for its Ingresses, or by a private address."""
     spec = obj.get("spec") or {}
     for name in (obj["metadata"].get("annotations") or {}) if spec.get("type") not in OPENS else ():
         prefix, _, rest = name.partition("/")
@@ -147,12 +147,12 @@ def _is_private(text: str) -> bool:
     return any(address in ipaddress.ip_network(network) for network in _PRIVATE)
 
 
-def _class(path: Path, name: str, way_out: str) -> Iterator[tuple[Path, str]]:
+def _broken_class(path: Path, name: str, way_out: str) -> Iterator[tuple[Path, str]]:
     if not _words(name) <= _PUBLIC_CLASSES:
         yield path, f"the class {name} may keep the site private, and Veil has no such class: write veil {way_out}"
 
 
-def _gateways(parents: Iterable[Obj]) -> Iterator[tuple[Path, str]]:
+def _broken_gateways(parents: Iterable[Obj]) -> Iterator[tuple[Path, str]]:
     for index, parent in enumerate(parents):
         unknown = [field for field in ("name", "sectionName") if not _words(parent.get(field, "")) <= _PUBLIC_GATEWAYS]
         for field in unknown + ["namespace"] * bool(_LIMITING.search(parent.get("namespace", ""))):

@@ -32,11 +32,20 @@ def ours(route: Obj) -> Obj:
 
 
 def shown(ingress: Obj) -> Obj:
-    """Gives each parent the conditions that tools wait for, once this node has tried to serve the route."""
-    spec, said = ingress["spec"][ROUTE], (ingress.get("status") or {}).get("conditions") or ()
+    """Returns an Ingress as an HTTPRoute.
+
+    Each parent gets the conditions that tools wait for, once this node has tried to serve the route.
+    """
+    spec, own_conditions = ingress["spec"][ROUTE], (ingress.get("status") or {}).get("conditions") or ()
     generation = {"observedGeneration": ingress["metadata"].get("generation", 0)}
-    conditions = [one | generation | {"type": kind} for one in said for kind in ("Accepted", "ResolvedRefs")]
-    parents = [{"parentRef": one, "controllerName": CONTROLLER, "conditions": conditions} for one in spec["parentRefs"] if said]
+    conditions = [
+        condition | generation | {"type": kind} for condition in own_conditions for kind in ("Accepted", "ResolvedRefs")
+    ]
+    parents = [
+        {"parentRef": parent, "controllerName": CONTROLLER, "conditions": conditions}
+        for parent in spec["parentRefs"]
+        if own_conditions
+    ]
     return ingresses.shown(ingress) | {"apiVersion": VERSION, "kind": KIND, "spec": spec, "status": {"parents": parents}}
 
 
@@ -61,17 +70,19 @@ def broken(ingress: Obj) -> Iterator[tuple[Path, str]]:
         yield ("spec", ROUTE, "hostnames"), "an issuer certifies only single names: name each host"
     for index, rule in enumerate(spec[ROUTE]["rules"]):
         where: Path = ("spec", ROUTE, "rules", index)
-        below = [((*where, name, at), one) for name in ("matches", "backendRefs") for at, one in enumerate(rule.get(name, ()))]
+        below = [
+            ((*where, name, at), entry) for name in ("matches", "backendRefs") for at, entry in enumerate(rule.get(name, ()))
+        ]
         for path, part in ((where, rule), *below):
             yield from (((*path, name), f"is not supported: {why}") for name, why in _LACKING.items() if part.get(name))
             if namespace and part.get("namespace", namespace) != namespace:
                 yield (*path, "namespace"), "is not supported: put the route into the namespace of its Service"
-        if not _weighted(rule) and not rule.get("filters"):
+        if not _weighted_backends(rule) and not rule.get("filters"):
             yield (*where, "backendRefs"), "needs a Service with a weight above 0"
 
 
 def remarks(ingress: Obj) -> Iterator[tuple[Path, str]]:
-    """Yields what a valid route asks for in vain."""
+    """Yields the fields of a valid route that have no effect, with the reason."""
     if "issuer" not in ingress["spec"]:
         way_out = f"annotate the route with {ingresses.ISSUERS[0]}, unless an Ingress has a certificate for its hosts"
         yield ("spec", ROUTE, "parentRefs"), f"gives no HTTPS here: {way_out}"
@@ -92,15 +103,18 @@ def with_rules(ingress: Obj) -> Obj:
     for rule in route["rules"]:
         shares = [
             {"service": {"name": service["name"], "port": {"number": service["port"]}}, "weight": service.get("weight", 1)}
-            for service in _weighted(rule)
+            for service in _weighted_backends(rule)
         ]
         for path in (match.get("path", {}) for match in rule.get("matches") or [{}]):
             backends.setdefault((path.get("value", "/"), path.get("type") == "Exact"), shares)  # the first rule wins
-    paths = [{"path": path, "pathType": "Exact" if exact else "Prefix", "backends": to} for (path, exact), to in backends.items()]
+    paths = [
+        {"path": path, "pathType": "Exact" if exact else "Prefix", "backends": targets}
+        for (path, exact), targets in backends.items()
+    ]
     spec["rules"] = [{"host": host, "http": {"paths": paths}} for host in route.get("hostnames") or [""]]
     spec["tls"] = [{"secretName": f"{ingress['metadata']['name']}-tls"}] if "issuer" in spec else []
     return {**ingress, "spec": spec}
 
 
-def _weighted(rule: Obj) -> list[Obj]:
-    return [one for one in rule.get("backendRefs", ()) if one.get("weight", 1)]
+def _weighted_backends(rule: Obj) -> list[Obj]:
+    return [backend for backend in rule.get("backendRefs", ()) if backend.get("weight", 1)]

@@ -1,8 +1,8 @@
-"""Translates Ingresses as Kubernetes writes them, and says which annotations of its controllers come true here. Pure.
+"""Translates Ingresses as Kubernetes writes them, and says which annotations of Ingress controllers Veil honours. Pure.
 
-People set with annotations what the kind has no fields for. Two of them are fields of ours. Some only lift a controller's own
-limits, which are none here. All others change who gets in, or where to. One that was overlooked would open a door, so they are
-errors. :mod:`veil.manifest.network.access_limits` judges classes, and the annotations of all other controllers.
+Annotations set what the kind has no fields for. Two of these settings are fields in our form. Some only lift a controller's own
+limits, which Veil does not have. All others change who gets in, or where requests go. Ignoring one could expose the site, so they
+are errors. :mod:`veil.manifest.network.access_limits` judges classes, and the annotations of all other controllers.
 """
 
 from collections.abc import Iterator
@@ -28,7 +28,7 @@ _LIFTED = {
     *("websocket-services", "use-forwarded-headers", "force-ssl-redirect", _REDIRECT),
 }
 _USUAL = {"backend-protocol": "HTTP", "app-root": "/"}
-"""With these values, annotations say what is so anyway."""
+"""With these values, annotations ask for what Veil does anyway."""
 
 _CONTROLLERS = (
     *("ingress.kubernetes.io", "nginx.ingress.kubernetes.io", "haproxy-ingress.github.io", "haproxy.org", "nginx.org"),
@@ -42,18 +42,18 @@ def ours(obj: Obj) -> Obj:
     annotations = metadata.get("annotations") if isinstance(metadata, dict) else None
     rest = {name: value for name, value in obj.items() if name != "status"}
     if isinstance(spec, dict) and isinstance(annotations, dict):
-        rest["spec"] = {**_meant(annotations), **spec}
+        rest["spec"] = {**_fields_from_annotations(annotations), **spec}
     return {**rest, "apiVersion": API_VERSION}
 
 
 def shown(obj: Obj) -> Obj:
     """Returns an Ingress in Kubernetes' form. Annotations stay on one node, so other nodes make their own from the fields."""
     spec, annotations = obj.get("spec") or {}, obj["metadata"].get("annotations") or {}
-    meant = {name: spec[name] for name in ("issuer", "redirect") if spec.get(name, True) is not True}
-    if _meant(annotations) != meant:
-        annotations = {name: value for name, value in annotations.items() if not _meant({name: value})}
-        annotations |= {ISSUERS[0]: meant["issuer"]} if "issuer" in meant else {}
-        annotations |= {f"nginx.ingress.kubernetes.io/{_REDIRECT}": "false"} if "redirect" in meant else {}
+    own_fields = {name: spec[name] for name in ("issuer", "redirect") if spec.get(name, True) is not True}
+    if _fields_from_annotations(annotations) != own_fields:
+        annotations = {name: value for name, value in annotations.items() if not _fields_from_annotations({name: value})}
+        annotations |= {ISSUERS[0]: own_fields["issuer"]} if "issuer" in own_fields else {}
+        annotations |= {f"nginx.ingress.kubernetes.io/{_REDIRECT}": "false"} if "redirect" in own_fields else {}
     metadata = {name: value for name, value in obj["metadata"].items() if name != "annotations"}
     return {
         **obj,
@@ -64,20 +64,20 @@ def shown(obj: Obj) -> Obj:
     }
 
 
-def _meant(annotations: Obj) -> Obj:
-    """Returns the fields of ours that annotations stand for, where these are not as by default."""
+def _fields_from_annotations(annotations: Obj) -> Obj:
+    """Returns the fields of ours that annotations stand for, where they differ from the default."""
     issuer = next((annotations[name] for name in ISSUERS if annotations.get(name)), "")
     issuer = issuer or ("acme" if annotations.get(ASKED) == "true" else "")
-    plain = any(_split(name)[1] == _REDIRECT and value == "false" for name, value in annotations.items())
-    return ({"issuer": issuer} if issuer else {}) | ({"redirect": False} if plain else {})
+    is_redirect_off = any(_split(name)[1] == _REDIRECT and value == "false" for name, value in annotations.items())
+    return ({"issuer": issuer} if issuer else {}) | ({"redirect": False} if is_redirect_off else {})
 
 
 def broken(obj: Obj) -> Iterator[tuple[Path, str]]:
-    """Yields the rules that an Ingress breaks and that its schema cannot say."""
+    """Yields the rules that an Ingress breaks and that its schema cannot express."""
     spec = obj["spec"]
     for name, value in (obj["metadata"].get("annotations") or {}).items():
-        said = _split(name)[1]
-        if is_of_known_controller(name) and said not in _LIFTED and _USUAL.get(said) != value:
+        setting = _split(name)[1]
+        if is_of_known_controller(name) and setting not in _LIFTED and _USUAL.get(setting) != value:
             yield ("metadata", "annotations", name), "is not supported: remove it, and check that the site works without it"
     if "defaultBackend" not in spec and ROUTE not in spec and not spec.get("rules"):
         yield ("spec",), "has no backend: name rules, or a defaultBackend"
@@ -101,7 +101,7 @@ def broken(obj: Obj) -> Iterator[tuple[Path, str]]:
 
 def remarks(obj: Obj) -> Iterator[tuple[Path, str]]:
     """Yields the fields of a valid Ingress that differ from what its annotations ask for."""
-    for name, value in _meant(obj["metadata"].get("annotations") or {}).items():
+    for name, value in _fields_from_annotations(obj["metadata"].get("annotations") or {}).items():
         if obj["spec"].get(name) != value:
             yield (
                 ("spec", name),
@@ -129,5 +129,5 @@ def _backends(spec: Obj) -> Iterator[tuple[Path, Obj]]:
 
 def _split(annotation: str) -> tuple[str, str]:
     """Returns the controller that an annotation is for, and the rest of its name."""
-    controller, _, said = annotation.partition("/")
-    return controller, said
+    controller, _, setting = annotation.partition("/")
+    return controller, setting

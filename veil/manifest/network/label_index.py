@@ -29,5 +29,5 @@ class LabelIndex:
 
 
 def text_labels(labels: Mapping[str, object]) -> list[PodLabel]:
-    """Returns the labels whose values are texts: writers choose what a template holds."""
+    """Returns the labels whose values are texts. A writer can put any value into a template."""
     return [(key, value) for key, value in labels.items() if isinstance(value, str)]

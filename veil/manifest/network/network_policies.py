@@ -1,8 +1,8 @@
 """Works out what Kubernetes' NetworkPolicies mean for the workloads of their namespace. Pure.
 
-Namespaces are apart anyway, so that a policy only narrows within its own. It selects workloads by the labels that their pods
-show, as a Service does. What it allows adds to what other policies allow; a selected workload has no further connections in that
-direction.
+Namespaces are isolated from each other anyway, so a policy only restricts connections of its own. It selects workloads by the
+labels that their pods show, as a Service does. What it allows adds to what other policies allow; a selected workload has no
+further connections in that direction.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -49,7 +49,7 @@ _EVERY: PodLabel = ("", "")
 
 
 class _Workload(NamedTuple):
-    """Holds what selectors and names of ports are looked up in."""
+    """Holds a workload's labels and named ports, which policies refer to."""
 
     labels: Labels
     ports: Mapping[str, tuple[str, int]]
@@ -63,7 +63,7 @@ class _Space(NamedTuple):
     workloads: Mapping[str, _Workload]
     having: LabelIndex
     asked: set[PodLabel]
-    """Only workloads with one of these labels have a bearing on the policy."""
+    """Only workloads with one of these labels can affect the policy."""
 
     def candidates(self, labels: Labels) -> list[str]:
         """Returns the sorted workloads that have the rarest of ``labels``, or all for no labels. Notes that label as asked."""
@@ -83,7 +83,7 @@ class _Peers(NamedTuple):
 
 
 class PolicyTable:
-    """Holds what the policies of one namespace come to, and reads a policy again only after a change that concerns it.
+    """Holds the encoded policies of one namespace, and reads a policy again only after a change that concerns it.
 
     ``peers`` gives the nodes that run a workload.
     """
@@ -92,60 +92,60 @@ class PolicyTable:
         self._namespace = namespace
         self._peers = peers
         self._workloads: dict[str, _Workload] = {}
-        self._having = LabelIndex()
-        """The workloads by their pods' labels."""
+        self._workloads_by_label = LabelIndex()
+        """Indexes the workloads by their pods' labels."""
         self._ruled = SortedTable[bytes]()
         self._policies = SortedTable[tuple[str, Obj]]()
         self._encoded: dict[str, bytes] = {}
-        """Each ReadPolicy that is still current."""
-        self._asking = LabelIndex()
-        """The policies, by the labels of the workloads that have a bearing on them."""
+        """Caches each encoded ReadPolicy that is still current."""
+        self._policies_by_label = LabelIndex()
+        """Indexes the policies by the labels of the workloads that affect them."""
         self._unread = 0
         self._fitting: tuple[bytes, ...] = ()
 
     def update(self, workloads: Mapping[str, Obj | None], policies: Mapping[str, Obj | None], *, unread: int) -> EncodedPolicies:
         """Accepts changed objects by name, with None for deleted ones. A workload also counts as changed if its nodes have.
 
-        The namespace has ``unread`` more policies, which allow nothing.
+        The namespace has ``unread`` more policies that this node cannot read. They allow nothing.
         """
         concerned = set(policies)
         for name, workload in workloads.items():
-            concerned.update(*map(self._asking.of, self._put_workload(name, workload or {})))
+            concerned.update(*map(self._policies_by_label.of, self._put_workload(name, workload or {})))
         for name, policy in policies.items():
             self._policies.put(name, None if policy is None else (name, policy))
         for name in concerned:
             self._encoded.pop(name, None)
-            self._asking.put(name, ())
+            self._policies_by_label.put(name, ())
         if concerned or unread != self._unread:
             self._unread, self._fitting = unread, tuple(self._within_limits(unread))
         return EncodedPolicies(tuple(self._ruled.values), self._fitting)
 
     def _put_workload(self, name: str, workload: Obj) -> Iterable[PodLabel]:
-        """Returns the workload's old and new labels if policies can tell the difference."""
+        """Stores or removes a workload. Returns its old and new labels if the change can affect a policy."""
         if not template_of(workload):
             self._ruled.put(name, None)
             self._workloads.pop(name, None)
-            return self._having.put(name, ())
+            return self._workloads_by_label.put(name, ())
         self._ruled.put(name, encode(RuledWorkload(name=name, peers=self._peers(name))))
-        if (seen := _seen(workload)) == self._workloads.get(name):
+        if (summary := _seen(workload)) == self._workloads.get(name):
             return ()
-        self._workloads[name], labels = seen, (_EVERY, *text_labels(seen.labels))
-        return self._having.put(name, labels) + labels
+        self._workloads[name], labels = summary, (_EVERY, *text_labels(summary.labels))
+        return self._workloads_by_label.put(name, labels) + labels
 
     def _within_limits(self, unread: int) -> Iterator[bytes]:
         """Yields the policies until one exceeds a limit. Those after it are not read."""
-        read = (self._encoded.get(name) or self._encode(name, policy) for name, policy in self._policies.values)
+        encoded = (self._encoded.get(name) or self._encode(name, policy) for name, policy in self._policies.values)
         room = POLICIES_MAX_BYTES
-        for at, data in enumerate(chain(repeat(encode(NOTHING), unread), read)):
-            if (room := room - len(data)) < 0 or at == POLICIES_MAX:
+        for index, data in enumerate(chain(repeat(encode(NOTHING), unread), encoded)):
+            if (room := room - len(data)) < 0 or index == POLICIES_MAX:
                 yield encode(NOTHING)
                 return
             yield data
 
     def _encode(self, name: str, policy: Obj) -> bytes:
-        space = _Space(self._namespace, self._workloads, self._having, set())
+        space = _Space(self._namespace, self._workloads, self._workloads_by_label, set())
         self._encoded[name] = encode(_read(policy, space))
-        self._asking.put(name, space.asked)
+        self._policies_by_label.put(name, space.asked)
         return self._encoded[name]
 
 
@@ -168,7 +168,9 @@ def _read(policy: Obj, space: _Space) -> ReadPolicy:
         return NOTHING
     selected, types = _selected(spec.get("podSelector") or {}, space), types_of(spec)
     ingress, egress = (
-        tuple(rule for one in spec.get(name.lower()) or () for rule in make(one, selected, space)) if name in types else None
+        tuple(rule for written in spec.get(name.lower()) or () for rule in make(written, selected, space))
+        if name in types
+        else None
         for name, make in (("Ingress", _entering), ("Egress", _leaving))
     )
     if max(len(ingress or ()), len(egress or ())) > RULES_MAX:
@@ -189,13 +191,13 @@ def _selected(selector: Obj, space: _Space) -> Workloads:
 
 
 def _peers(listed: Iterable[Obj], space: _Space) -> _Peers:
-    one_by_one = [*listed]
-    if not one_by_one:
+    peers = [*listed]
+    if not peers:
         return _Peers(True, (), (), True)
     workloads: set[str] | None = set()
     networks: list[OutsideNetwork] = []
     resolves = False
-    for peer in one_by_one:
+    for peer in peers:
         if "ipBlock" in peer:
             networks += _network(peer["ipBlock"])
             resolves = True
@@ -211,35 +213,46 @@ def _peers(listed: Iterable[Obj], space: _Space) -> _Peers:
 
 
 def _network(block: Obj) -> Iterator[OutsideNetwork]:
-    """Yields the block if it is IPv4: Instances reach, and are reached, by IPv4 alone."""
+    """Yields the block if it is IPv4: Instances have only IPv4."""
     network = ip_network(str(block["cidr"]), strict=False)
     if isinstance(network, IPv4Network):
-        without = (ip_network(str(one), strict=False) for one in block.get("except") or ())
-        yield OutsideNetwork(network=network, without=tuple(one for one in without if isinstance(one, IPv4Network)))
+        without = (ip_network(str(excepted), strict=False) for excepted in block.get("except") or ())
+        yield OutsideNetwork(
+            network=network, without=tuple(excepted for excepted in without if isinstance(excepted, IPv4Network))
+        )
 
 
 def means_own(selector: Obj, namespace: str = "") -> bool:
-    """True if a namespaceSelector means the policy's own ``namespace``. Only the name of that namespace is known; while
-    ``namespace`` is empty, any name may be its own."""
-    keys = {*(selector.get("matchLabels") or {}), *(one["key"] for one in selector.get("matchExpressions") or ())}
+    """True if a namespaceSelector means the policy's own ``namespace``.
+
+    Only the name of that namespace is known; while ``namespace`` is empty, any name may be its own.
+    """
+    keys = {*(selector.get("matchLabels") or {}), *(expression["key"] for expression in selector.get("matchExpressions") or ())}
     return keys <= {NAME_LABEL} and (not namespace or selects(selector, {NAME_LABEL: namespace}))
 
 
 def _entering(rule: Obj, selected: Workloads, space: _Space) -> Iterator[PolicyRule]:
     """Yields the rules for incoming connections. Names of ports are those of the selected workloads."""
     peers = _peers(rule.get("from") or (), space)
-    for to, ports in _by_ports(rule, selected, space):
+    for targets, ports in _by_ports(rule, selected, space):
         yield PolicyRule(
-            selected=to, anybody=peers.anybody, workloads=peers.workloads, networks=peers.networks, ports=ports, resolves=False
+            selected=targets,
+            anybody=peers.anybody,
+            workloads=peers.workloads,
+            networks=peers.networks,
+            ports=ports,
+            resolves=False,
         )
 
 
 def _leaving(rule: Obj, selected: Workloads, space: _Space) -> Iterator[PolicyRule]:
     """Yields the rules for outgoing connections. Names of ports are those of the other end, and only workloads have some."""
     peers = _peers(rule.get("to") or (), space)
-    if not _has_names(rule):
+    if not _has_named_ports(rule):
         ports = _ranges(rule, {})
-        resolves = peers.resolves and (not ports or any(one.first <= NAMES_PORT <= one.last for one in ports))
+        resolves = peers.resolves and (
+            not ports or any(port_range.first <= NAMES_PORT <= port_range.last for port_range in ports)
+        )
         yield PolicyRule(
             selected=None,
             anybody=peers.anybody,
@@ -249,8 +262,8 @@ def _leaving(rule: Obj, selected: Workloads, space: _Space) -> Iterator[PolicyRu
             resolves=resolves,
         )
         return
-    for to, ports in _by_ports(rule, None if peers.anybody else peers.workloads, space):
-        yield PolicyRule(selected=None, anybody=False, workloads=to, networks=(), ports=ports, resolves=False)
+    for targets, ports in _by_ports(rule, None if peers.anybody else peers.workloads, space):
+        yield PolicyRule(selected=None, anybody=False, workloads=targets, networks=(), ports=ports, resolves=False)
     if ports := _ranges(rule, {}):
         yield PolicyRule(
             selected=None, anybody=peers.anybody, workloads=(), networks=peers.networks, ports=ports, resolves=peers.resolves
@@ -259,7 +272,7 @@ def _leaving(rule: Obj, selected: Workloads, space: _Space) -> Iterator[PolicyRu
 
 def _by_ports(rule: Obj, workloads: Workloads, space: _Space) -> Iterator[tuple[Workloads, tuple[PortRange, ...]]]:
     """Groups ``workloads`` by the ports that the rule's names mean for them; a workload that has none of them is left out."""
-    if not _has_names(rule):
+    if not _has_named_ports(rule):
         yield workloads, _ranges(rule, {})
         return
     groups: dict[tuple[PortRange, ...], list[str]] = {}
@@ -269,24 +282,24 @@ def _by_ports(rule: Obj, workloads: Workloads, space: _Space) -> Iterator[tuple[
     yield from ((tuple(names), ports) for ports, names in groups.items())
 
 
-def _has_names(rule: Obj) -> bool:
+def _has_named_ports(rule: Obj) -> bool:
     return any(isinstance(port.get("port"), str) for port in rule.get("ports") or ())
 
 
 def _ranges(rule: Obj, named: Mapping[str, tuple[str, int]]) -> tuple[PortRange, ...]:
-    found = []
+    ranges = []
     for port in rule.get("ports") or ():
         protocol, first = port.get("protocol", "TCP"), port.get("port")
         if isinstance(first, str):
-            known, first = named.get(first, ("", 0))
-            if known != protocol:
+            named_protocol, first = named.get(first, ("", 0))
+            if named_protocol != protocol:
                 continue
         last = port.get("endPort", first or 65535)
-        found.append(PortRange(protocol=protocol, first=first or 1, last=last))
-    return tuple(found)
+        ranges.append(PortRange(protocol=protocol, first=first or 1, last=last))
+    return tuple(ranges)
 
 
-# what a schema cannot say
+# Rules that the schema cannot express
 
 
 def broken(obj: Obj) -> Iterator[tuple[Path, str]]:
@@ -301,7 +314,7 @@ def broken(obj: Obj) -> Iterator[tuple[Path, str]]:
                 yield from _broken_port(port, (*here, "ports", number))
             for number, peer in enumerate(rule.get(side) or ()):
                 yield from _broken_peer(peer, (*here, side, number))
-                if not means_own(peer.get("namespaceSelector") or {}, namespace) and not (side == "to" and _is_for_names(rule)):
+                if not means_own(peer.get("namespaceSelector") or {}, namespace) and not (side == "to" and _is_dns_rule(rule)):
                     yield (*here, side, number, "namespaceSelector"), _FOREIGN[side]
 
 
@@ -313,7 +326,7 @@ _FOREIGN = {
 }
 
 
-def _is_for_names(rule: Obj) -> bool:
+def _is_dns_rule(rule: Obj) -> bool:
     """True for the usual rule that lets pods ask the cluster's resolver, wherever that runs."""
     ports = rule.get("ports") or ()
     return bool(ports) and all(port.get("port") == NAMES_PORT and "endPort" not in port for port in ports)
@@ -326,21 +339,21 @@ def _broken_peer(peer: Obj, path: Path) -> Iterator[tuple[Path, str]]:
         return
     if len(peer) > 1:
         yield (*path, "ipBlock"), "cannot be combined with a selector: write the selector as a peer of its own"
-    inside: Any = ip_network(str(peer["ipBlock"]["cidr"]), strict=False)
+    block: Any = ip_network(str(peer["ipBlock"]["cidr"]), strict=False)
     for number, text in enumerate(peer["ipBlock"].get("except") or ()):
-        one: Any = ip_network(str(text), strict=False)
-        if one.version != inside.version or not one.subnet_of(inside):
-            yield (*path, "ipBlock", "except", number), f"is not inside {inside}"
+        excepted: Any = ip_network(str(text), strict=False)
+        if excepted.version != block.version or not excepted.subnet_of(block):
+            yield (*path, "ipBlock", "except", number), f"is not inside {block}"
 
 
 def _broken_selector(selector: Obj, path: Path) -> Iterator[tuple[Path, str]]:
-    one_by_one = "tells replicas of one workload apart, and a policy is for whole workloads: select them by another label"
+    message = "tells replicas of one workload apart, and a policy is for whole workloads: select them by another label"
     for key in selector.get("matchLabels") or {}:
         if key in OF_REPLICAS:
-            yield (*path, "matchLabels", key), one_by_one
+            yield (*path, "matchLabels", key), message
     for index, expression in enumerate(selector.get("matchExpressions") or ()):
         if expression["key"] in OF_REPLICAS:
-            yield (*path, "matchExpressions", index, "key"), one_by_one
+            yield (*path, "matchExpressions", index, "key"), message
         if bool(expression.get("values")) != (expression["operator"] in ("In", "NotIn")):
             yield (*path, "matchExpressions", index, "values"), "are required for In and NotIn, and allowed only there"
 

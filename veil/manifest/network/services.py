@@ -1,9 +1,9 @@
 """Works out which names the Instances of a namespace find, and which workloads' ports are behind them. Pure.
 
-A workload whose containers list ports has its own name, and so has one that has a network and lists none: that is reached at
-any port, as databases of compose files are. A Service gives another name, to all workloads whose pods have the labels that it
-selects, as in Kubernetes; one that is called as a workload takes its place. One without an address of its own
-(``clusterIP: None``, "headless") is there for names alone: programs connect to the replicas' own ports.
+A workload is found by its own name if its containers list ports. So is one that has a network and lists none: it is reached at
+any port, as the databases of compose files are. A Service gives another name to all workloads whose pods have the labels that it
+selects, as in Kubernetes. If it has the name of a workload, the Service wins. A Service without an address of its own
+(``clusterIP: None``, "headless") only provides names: programs connect to the replicas' own ports.
 """
 
 from collections.abc import Iterable, Mapping
@@ -39,7 +39,7 @@ class WorkloadPorts(NamedTuple):
 
 
 class PortCalled(NamedTuple):
-    """Gives a port its name."""
+    """Describes a port that has a name."""
 
     name: str
     protocol: Protocol
@@ -68,26 +68,26 @@ class NameTable:
         self.names: dict[str, Listed] = {}
         self.workloads: dict[str, Obj] = {}
         self.services: dict[str, Obj] = {}
-        self._having = LabelIndex()
-        """The workloads by their pods' labels."""
+        self._workloads_by_label = LabelIndex()
+        """Indexes the workloads by their pods' labels."""
         self._unindexed: set[str] = set()
-        """The workloads that are not in that index yet, because no Service has needed it."""
-        self._selecting = LabelIndex()
-        """The Services, each by the one label of its selector that the fewest others have there."""
+        """These workloads are not in that index yet, because no Service has needed it."""
+        self._services_by_label = LabelIndex()
+        """Indexes each Service by one label of its selector: the one that has the fewest Services in this index."""
 
     def update(self, workloads: Mapping[str, Obj | None], services: Mapping[str, Obj | None]) -> set[str]:
-        """Takes changed objects by name, with None for deleted ones. Returns the names that may have changed."""
+        """Accepts changed objects by name, with None for deleted ones. Returns the names that may have changed."""
         for name, service in services.items():
             _put(self.services, name, service)
             selector = text_labels(((service or {}).get("spec") or {}).get("selector") or {})
-            self._selecting.put(name, sorted(selector, key=lambda label: len(self._selecting.of(label)))[:1])
+            self._services_by_label.put(name, sorted(selector, key=lambda label: len(self._services_by_label.of(label)))[:1])
         for name, workload in workloads.items():
             _put(self.workloads, name, None if template_of(workload or {}).get("hostNetwork") else workload)
         self._unindexed.update(workloads)
         concerned = {*workloads, *services}
         for name in [*self._unindexed] if self.services else [name for name in workloads if name not in self.workloads]:
             labels = text_labels(labels_of(self.workloads[name])) if name in self.workloads else []
-            concerned.update(*map(self._selecting.of, (*self._having.put(name, labels), *labels)))
+            concerned.update(*map(self._services_by_label.of, (*self._workloads_by_label.put(name, labels), *labels)))
             self._unindexed.remove(name)
         for name in concerned:
             _put(self.names, name, self._listed(name))
@@ -95,11 +95,11 @@ class NameTable:
 
     def _listed(self, name: str) -> Listed | None:
         if (service := self.services.get(name)) is not None:
-            one = _selected(service, self.workloads, self._having)
-            if one.ports or one.udp_ports or not (service.get("spec") or {}).get("ports"):
-                return one
+            entry = _service_entry(service, self.workloads, self._workloads_by_label)
+            if entry.ports or entry.udp_ports or not (service.get("spec") or {}).get("ports"):
+                return entry
         workload = self.workloads.get(name)
-        return _own(name, workload) if workload is not None and _is_reached(workload) else None
+        return _own(name, workload) if workload is not None and _has_dns_name(workload) else None
 
 
 def _put(table: dict[K, V], key: K, value: V | None) -> None:
@@ -112,7 +112,7 @@ def _put(table: dict[K, V], key: K, value: V | None) -> None:
 def listed(workloads: Iterable[Obj], services: Iterable[Obj]) -> list[Listed]:
     """Returns all names of one namespace, in their order."""
     table = NameTable()
-    table.update(*({str(one["metadata"]["name"]): one for one in objects} for objects in (workloads, services)))
+    table.update(*({str(obj["metadata"]["name"]): obj for obj in objects} for objects in (workloads, services)))
     return [table.names[name] for name in sorted(table.names)]
 
 
@@ -126,7 +126,7 @@ def node_ports_of(service: Obj) -> tuple[tuple[int, int], ...]:
 _PROTOCOLS: tuple[Protocol, ...] = ("TCP", "UDP")
 
 
-def _is_reached(workload: Obj) -> bool:
+def _has_dns_name(workload: Obj) -> bool:
     """True if the workload has a DNS name of its own, which all hosts of its namespace then learn.
 
     Kubernetes gives every pod a network, and none a name. So for its kinds only a port says that a hidden name is to be found.
@@ -150,33 +150,35 @@ def _called(workload: Obj) -> tuple[PortCalled, ...]:
     )
 
 
-def _selected(service: Obj, workloads: Mapping[str, Obj], having: LabelIndex) -> Listed:
+def _service_entry(service: Obj, workloads: Mapping[str, Obj], having: LabelIndex) -> Listed:
     spec = service.get("spec") or {}
-    selector, given = spec.get("selector") or {}, spec.get("ports") or ()
-    each = sorted((having.of(label) if isinstance(label[1], str) else set() for label in selector.items()), key=len)
-    selected = sorted(set.intersection(*each)) if each else []
-    called = [PortCalled(port["name"], port.get("protocol", "TCP"), int(port["port"])) for port in given if port.get("name")]
-    wanted = {protocol: [port for port in given if port.get("protocol", "TCP") == protocol] for protocol in _PROTOCOLS}
+    selector, service_ports = spec.get("selector") or {}, spec.get("ports") or ()
+    matches_by_label = sorted((having.of(label) if isinstance(label[1], str) else set() for label in selector.items()), key=len)
+    selected = sorted(set.intersection(*matches_by_label)) if matches_by_label else []
+    named_ports = [
+        PortCalled(port["name"], port.get("protocol", "TCP"), int(port["port"])) for port in service_ports if port.get("name")
+    ]
+    wanted = {protocol: [port for port in service_ports if port.get("protocol", "TCP") == protocol] for protocol in _PROTOCOLS}
     if spec.get("clusterIP") == "None":
         for protocol, ports in wanted.items():
             listed = {int(port["port"]) for port in ports}
             own = {port for name in selected for port in _own_ports(workloads[name], protocol)} - listed
             ports += [{"port": port} for port in sorted(own)]
-        names = {one.name for one in called}
-        called += sorted({one for name in selected for one in _called(workloads[name]) if one.name not in names})
-    behind = []
+        names = {named.name for named in named_ports}
+        named_ports += sorted({named for name in selected for named in _called(workloads[name]) if named.name not in names})
+    targets = []
     for name in selected:
         tcp, udp = (tuple(_target(port, workloads[name], protocol) for port in wanted[protocol]) for protocol in _PROTOCOLS)
-        behind.append(WorkloadPorts(name, tcp, udp))
+        targets.append(WorkloadPorts(name, tcp, udp))
     if spec.get("clusterIP") == "None":
-        behind = [_headless(ports, workloads[ports.workload], service["metadata"]["name"]) for ports in behind]
+        targets = [_headless(ports, workloads[ports.workload], service["metadata"]["name"]) for ports in targets]
     return Listed(
         name=str(service["metadata"]["name"]),
         ports=tuple(int(port["port"]) for port in wanted["TCP"]),
-        workloads=tuple(one for one in behind if all(one.targets) and all(one.udp_targets)),
+        workloads=tuple(entry for entry in targets if all(entry.targets) and all(entry.udp_targets)),
         unready=bool(spec.get("publishNotReadyAddresses")),
         udp_ports=tuple(int(port["port"]) for port in wanted["UDP"]),
-        called=tuple(called),
+        called=tuple(named_ports),
         selected=tuple(selected),
     )
 
@@ -196,7 +198,9 @@ def _target(port: Obj, workload: Obj, protocol: str) -> int:
     target = port.get("targetPort", port["port"])
     if isinstance(target, int):
         return target
-    return next((int(one["containerPort"]) for one in ports_of(workload, protocol) if one.get("name") == target), 0)
+    return next(
+        (int(own_port["containerPort"]) for own_port in ports_of(workload, protocol) if own_port.get("name") == target), 0
+    )
 
 
 def opens_unlisted(namespace: Obj | None) -> bool:
@@ -207,12 +211,12 @@ def opens_unlisted(namespace: Obj | None) -> bool:
 def labels_of(workload: Obj) -> Mapping[str, str]:
     """Returns the labels that a workload's pods show, without those that tell the pods apart."""
     name = str(workload["metadata"]["name"])
-    shown = template_of(deployment_of(workload)).get("metadata", {}).get("labels") or {}
+    template_labels = template_of(deployment_of(workload)).get("metadata", {}).get("labels") or {}
     fixed = {LABEL_WORKLOAD: name} | (dict.fromkeys((JOB_NAME, "job-name"), name) if ends(template_of(workload)) else {})
     if is_bare(workload.get("spec") or {}):  # `kubectl expose pod` selects by all of a Pod's labels
         generation = (workload["metadata"].get("annotations") or {}).get(TEMPLATE_GENERATION, "1")
         fixed |= {LABEL_GENERATION: generation, LABEL_REPLICA: "0"}
-    return {**(workload["metadata"].get("labels") or {}), **shown, **fixed}
+    return {**(workload["metadata"].get("labels") or {}), **template_labels, **fixed}
 
 
 def _own_ports(workload: Obj, protocol: str) -> tuple[int, ...]:
@@ -223,8 +227,8 @@ def ports_of(workload: Obj, protocol: str) -> list[Obj]:
     """Returns the ports that a workload's containers list for ``protocol``."""
     return [
         port
-        for one in lasting(template_of(workload))
-        for port in one.get("ports") or ()
+        for container in lasting(template_of(workload))
+        for port in container.get("ports") or ()
         if port.get("protocol", "TCP") == protocol
     ]
 
@@ -232,7 +236,7 @@ def ports_of(workload: Obj, protocol: str) -> list[Obj]:
 def _is_open(workload: Obj) -> bool:
     """True if the workload has a network and lists no ports."""
     template = template_of(workload)
-    return template.get("network") == "bridge" and not any(one.get("ports") for one in lasting(template))
+    return template.get("network") == "bridge" and not any(container.get("ports") for container in lasting(template))
 
 
 def template_of(workload: Obj) -> Obj:

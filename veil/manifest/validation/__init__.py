@@ -1,1 +1,1 @@
-"""Checks an object against its schema and the rules beyond it, and words what is wrong."""
+"""Checks an object against its schema and the rules beyond it, and explains what is wrong."""

@@ -65,13 +65,15 @@ def _crowdings(spec: Obj) -> Iterator[Crowding]:
     claim = _first_claim(spec)
     for field, by, replicas in _separations(spec):
         needs = f"{field} needs {replicas} {by.lower()}s for {replicas} replicas"
-        most = most_selected(spec.get("placement") or {}, by)
+        selected_count = most_selected(spec.get("placement") or {}, by)
         if claim and replicas > 1:
             cause = f"the claim {claim[1]} is on one node, whatever its accessModes, and {needs}"
             yield Crowding(claim[0], f"{cause}: remove {field}, {OWN_STORAGE}", ("claim", field))
-        elif most and replicas > most:
+        elif selected_count and replicas > selected_count:
             way_out = f"select more, ask for fewer replicas, or remove {field}"
-            yield Crowding(("spec", "replicas"), f"{needs}, and the workload selects {most}: {way_out}", ("selection", field))
+            yield Crowding(
+                ("spec", "replicas"), f"{needs}, and the workload selects {selected_count}: {way_out}", ("selection", field)
+            )
 
 
 def _separations(spec: Obj) -> Iterator[_Separation]:

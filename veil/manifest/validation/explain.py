@@ -14,10 +14,13 @@ from veil.manifest.values.located import Located, Path, path_text
 SHOWN_MAX_CHARS = 60
 
 MASK = "***"
-"""What messages have in place of a value that may be a credential (``x-veil-secret``)."""
+"""Messages have this in place of a value that may be a credential (``x-veil-secret``)."""
 
 _FIELD_NAME = re.compile(r"(?=.{1,40}\Z)[A-Za-z]+(?:[-_./][A-Za-z]+)*[0-9]{0,3}")
-"""What an unknown field is called if it is one. Anything else may be a secret that was typed in the wrong place."""
+"""Matches what looks like the name of a field, which a message may repeat.
+
+Anything else may be a secret that was typed in the wrong place.
+"""
 
 _ARTICLES = {
     "object": "an object",
@@ -37,13 +40,13 @@ def explain(located: Located, path: Path, error: Any) -> Iterator[FieldError]:
             if fate := fate_of(located, (*path, name)):
                 yield located.error((*path, name), f"is not supported: {fate.why}")
                 continue
-            there = located.around((*path, name))
-            there = error.schema if there is None else there
-            known = [other for other in there.get("properties", {}) if other != name]
-            likely = near(name, known)
-            found = located.error((*path, name), f"unknown field{likely or _known(known)}")
-            is_told = not error.schema.get("x-veil-secret") and (likely or _FIELD_NAME.fullmatch(name))
-            yield found if is_told else found._replace(path=path_text((*path, MASK)))
+            parent_schema = located.around((*path, name))
+            parent_schema = error.schema if parent_schema is None else parent_schema
+            known = [other for other in parent_schema.get("properties", {}) if other != name]
+            suggestion = near(name, known)
+            field_error = located.error((*path, name), f"unknown field{suggestion or _known(known)}")
+            may_show_name = not error.schema.get("x-veil-secret") and (suggestion or _FIELD_NAME.fullmatch(name))
+            yield field_error if may_show_name else field_error._replace(path=path_text((*path, MASK)))
     elif error.validator == "required":
         for name in (name for name in error.validator_value if name not in error.instance):
             yield located.error(path, f"{name} is missing")
@@ -60,7 +63,7 @@ def _message(error: Any, typed: str = "") -> str:
     value = MASK if may_be_secret else typed if typed and not isinstance(error.instance, str) else shown(error.instance)
     messages: dict[str, Callable[[], str]] = {
         "type": lambda: (
-            part.get("x-veil-refused") or f"must be {_type_text(wanted)}, not {value}{_quotes(wanted, error.instance)}"
+            part.get("x-veil-refused") or f"must be {_type_text(wanted)}, not {value}{_quoting_advice(wanted, error.instance)}"
         ),
         "enum": lambda: part.get("x-veil-refused") or f"unsupported value {value}: supported are {', '.join(map(str, wanted))}",
         "const": lambda: f'must be "{wanted}", not {value}',
@@ -86,7 +89,7 @@ def _type_text(wanted: str | list[str]) -> str:
     return " or ".join(_ARTICLES[name] for name in wanted)
 
 
-def _quotes(wanted: str | list[str], value: Any) -> str:
+def _quoting_advice(wanted: str | list[str], value: Any) -> str:
     return ": put it in quotes" if wanted == "string" and isinstance(value, (bool, int, float)) else ""
 
 

@@ -78,10 +78,10 @@ FORMATS: dict[str, Callable[[Any], object]] = {
     "time-zone": _time_zone,
     "version-range": _version_range,
 }
-"""The parsers of the formats, by name; each raises InvalidInput for a value that is not of its format."""
+"""Maps the name of each format to its parser. Each raises InvalidInput for a value that is not of its format."""
 
 
 @cache
 def pattern(text: str) -> re.Pattern[str]:
-    """Compiles a schema's pattern, whose $ is the end of the string: Python's would also take a newline before it."""
+    """Compiles a schema's pattern, whose $ is the end of the string: Python's would also accept a newline before it."""
     return re.compile(re.sub(r"\$$", r"\\Z", text))

@@ -28,14 +28,16 @@ class LostLimit(NamedTuple):
 
 
 def lost_limits(obj: Obj) -> list[LostLimit]:
-    """Returns those of a valid object, by their places in Kubernetes' form. Annotations below veil.dev/ are left out."""
-    found = [
-        LostLimit(one.path, f"is not supported: {one.fate.why}", one.value) for one in unhonoured_fields(obj) if one.is_refused
+    """Returns the lost limits of a valid object, by their paths in Kubernetes' form. Annotations below veil.dev/ are left out."""
+    limits = [
+        LostLimit(field.path, f"is not supported: {field.fate.why}", field.value)
+        for field in unhonoured_fields(obj)
+        if field.is_refused
     ]
     if obj["kind"] == "Namespace":
-        found += [LostLimit(*label) for label in wrong_labels(obj)]
-    found += zero_sizes(obj)
-    return found + [LostLimit(*one) for one in (access_limits.of_service(obj) if obj["kind"] == "Service" else ())]
+        limits += [LostLimit(*label) for label in wrong_labels(obj)]
+    limits += zero_sizes(obj)
+    return limits + [LostLimit(*refusal) for refusal in (access_limits.of_service(obj) if obj["kind"] == "Service" else ())]
 
 
 def zero_sizes(obj: Obj) -> list[LostLimit]:
@@ -49,7 +51,7 @@ def zero_sizes(obj: Obj) -> list[LostLimit]:
 
 def misplaced_limits(obj: Obj) -> list[LostLimit]:
     """Returns the annotations below veil.dev/ that have no effect, by their places in our form."""
-    return [LostLimit(*one) for one in own_names.broken(obj, in_file=True)]
+    return [LostLimit(*refusal) for refusal in own_names.broken(obj, in_file=True)]
 
 
 def is_run(obj: Obj) -> bool:

@@ -1,7 +1,8 @@
 """Judges templates by Kubernetes' Pod Security Standards, as far as Veil's schema lets a template break them. Pure.
 
-No container is privileged here, and none gets a capability beyond ``baseline``. So that level means: nothing of the machine.
-It includes nfs volumes, which are the operator's mounts. https://kubernetes.io/docs/concepts/security/pod-security-standards/
+No container is privileged here, and none gets a capability beyond ``baseline``. So that level only forbids using the machine: its
+namespaces, ports and directories. It also forbids nfs volumes, which are the operator's mounts.
+https://kubernetes.io/docs/concepts/security/pod-security-standards/
 """
 
 import re
@@ -47,12 +48,14 @@ def violations(obj: Obj, level: str = BASELINE) -> list[str]:
     if not template or level in ("", PRIVILEGED):
         return []
     try:
-        return list(dict.fromkeys([*_of_machine(template), *(_unrestricted(template) if level == RESTRICTED else ())]))
+        return list(
+            dict.fromkeys([*_baseline_violations(template), *(_restricted_violations(template) if level == RESTRICTED else ())])
+        )
     except MALFORMED:
         return ["a malformed template"]
 
 
-def _of_machine(template: Obj) -> Iterator[str]:
+def _baseline_violations(template: Obj) -> Iterator[str]:
     needs = needs_of(template)
     yield from needs.shared
     for field, values in (("hostPort", needs.ports), ("hostPath", needs.directories), ("nfs", needs.nfs)):
@@ -60,10 +63,10 @@ def _of_machine(template: Obj) -> Iterator[str]:
             yield field
 
 
-def _unrestricted(template: Obj) -> Iterator[str]:
-    of_pod = template.get("securityContext", {})
+def _restricted_violations(template: Obj) -> Iterator[str]:
+    pod_context = template.get("securityContext", {})
     for container in (*template["containers"], *template.get("initContainers", ())):
-        context = of_pod | container.get("securityContext", {})
+        context = pod_context | container.get("securityContext", {})
         capabilities = context.get("capabilities", {})
         if context.get("allowPrivilegeEscalation") is not False:
             yield "allowPrivilegeEscalation != false"
@@ -71,9 +74,9 @@ def _unrestricted(template: Obj) -> Iterator[str]:
             yield "capabilities.drop without ALL"
         if set(capabilities.get("add", ())) - {"NET_BIND_SERVICE"}:
             yield "capabilities.add beyond NET_BIND_SERVICE"
-        if not context.get("runAsNonRoot") or of_pod.get("runAsNonRoot") is False:
+        if not context.get("runAsNonRoot") or pod_context.get("runAsNonRoot") is False:
             yield "runAsNonRoot != true"
-        if 0 in (context.get("runAsUser"), of_pod.get("runAsUser")):
+        if 0 in (context.get("runAsUser"), pod_context.get("runAsUser")):
             yield "runAsUser = 0"
         if dig(context, ["seccompProfile", "type"]) != "RuntimeDefault":
             yield "seccompProfile.type != RuntimeDefault"

@@ -19,7 +19,7 @@ _FIELDS = {
     "ClusterRoleBinding": ("subjects", "roleRef"),
     "RoleBinding": ("subjects", "roleRef"),
 }
-"""Holds the fields of each kind. The first is the list that grants."""
+"""Holds the fields of each kind. The first is the list that grants access: the rules or the subjects."""
 
 
 def read_role(located: Located) -> Obj:
@@ -43,9 +43,9 @@ def _errors(located: Located) -> Iterator[FieldError]:
         yield located.error(("apiVersion",), f'must be "{VERSION}"')
     if not dig(obj, ["metadata", "name"]):
         yield located.error(("metadata",), "name is missing")
-    for name, form in (("name", str), ("namespace", str), ("labels", dict), ("annotations", dict)):
-        if not isinstance(dig(obj, ["metadata", name]) or form(), form):
-            yield located.error(("metadata", name), "must be a text" if form is str else "must be a map")
+    for name, expected_type in (("name", str), ("namespace", str), ("labels", dict), ("annotations", dict)):
+        if not isinstance(dig(obj, ["metadata", name]) or expected_type(), expected_type):
+            yield located.error(("metadata", name), "must be a text" if expected_type is str else "must be a map")
     if not isinstance(obj.get(fields[0]) or [], list):
         yield located.error((fields[0],), "must be a list")
     for name in obj:

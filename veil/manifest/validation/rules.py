@@ -1,4 +1,4 @@
-"""Checks what a valid object must keep to beyond its schema. Each broken rule is a path and what is wrong there."""
+"""Checks the rules that an object must follow beyond its schema. Each broken rule is a path and what is wrong there."""
 
 import json
 import re
@@ -39,11 +39,13 @@ from veil.wire.objects import BODY_MAX_BYTES, Body
 from veil.wire.released.envelope import STEERING_LABELS
 
 TEMPLATE_MAX_BYTES = BODY_MAX_BYTES - 2048
-"""What a template takes at most, so that it fits a sealed part with its padding: twice PAD_BYTES of :mod:`veil.wire.sealed`. That
-module would load a cryptographic library here."""
+"""How large a template may be, so that it fits a sealed part with its padding.
+
+The margin is twice PAD_BYTES of :mod:`veil.wire.sealed`. Importing that module would load a cryptographic library here.
+"""
 
 LOGIN_FILE = "config.json"
-"""The file of a secret that imagePullSecrets names: what docker login writes."""
+"""A secret volume that imagePullSecrets names has this file, as `docker login` writes it."""
 
 VOLUME_KINDS = (
     *("claim", "persistentVolumeClaim", "emptyDir", "hostPath"),
@@ -52,10 +54,10 @@ VOLUME_KINDS = (
 VALUE_SOURCES = ("configMapKeyRef", "secretKeyRef", "fieldRef", "resourceFieldRef")
 PROBE_ACTIONS = ("exec", "httpGet", "tcpSocket", "grpc")
 
-_NONE = (0, "0%")
+_ZERO = (0, "0%")
 _SHARE = re.compile(r"[0-9]{1,3}%", re.ASCII)
 
-_SIDECARS_ALONE = {"ports", "lifecycle", "startupProbe", "readinessProbe", "livenessProbe"}
+_SIDECAR_ONLY_FIELDS = {"ports", "lifecycle", "startupProbe", "readinessProbe", "livenessProbe"}
 
 _CLAIM_ON_EVERY_NODE = (
     "a PersistentVolumeClaim is on one node, whatever its accessModes, and these replicas run on every node: "
@@ -69,7 +71,7 @@ Broken = tuple[Path, str]
 
 
 def broken_rules(obj: dict[str, Any], *, in_file: bool = False) -> Iterator[Broken]:
-    """Yields every rule that ``obj``, which its schema allows, breaks. ``in_file``: it comes from a file, not from a request."""
+    """Yields every rule that ``obj``, which its schema allows, breaks. ``in_file`` is true if it comes from a file."""
     yield from own_names.broken(obj, in_file=in_file)
     metadata = metadata_of(obj)
     if obj["kind"] in ("Namespace", "Node") and "namespace" in metadata:
@@ -122,13 +124,13 @@ def _service(spec: dict[str, Any]) -> Iterator[Broken]:
         yield ("spec", "ports"), "name the ports at which it is reached, or set clusterIP to None for those of the containers"
     if spec.get("type") == "NodePort" and spec.get("clusterIP") == "None":
         yield ("spec", "clusterIP"), "None makes a headless Service: remove it, or the type NodePort"
-    given = [(port["nodePort"], port.get("protocol", "TCP")) if "nodePort" in port else None for port in ports]
-    for index, one in enumerate(given):
+    wanted_ports = [(port["nodePort"], port.get("protocol", "TCP")) if "nodePort" in port else None for port in ports]
+    for index, node_port in enumerate(wanted_ports):
         where = ("spec", "ports", index, "nodePort")
-        if one is not None and not opens:
+        if node_port is not None and not opens:
             yield where, "needs the type NodePort or LoadBalancer"
-        elif one is not None and one in given[:index]:
-            yield where, f"{one[0]} appears twice"
+        elif node_port is not None and node_port in wanted_ports[:index]:
+            yield where, f"{node_port[0]} appears twice"
 
 
 def _everywhere(spec: dict[str, Any]) -> Iterator[Broken]:
@@ -160,14 +162,14 @@ def _once(spec: dict[str, Any], path: Path) -> Iterator[Broken]:
         yield (*path, "once"), "is for a single Pod: remove it, or write the kind Pod"
     for name in sorted(template.keys() & {"backoffLimit", "podFailurePolicy", "fencing"}):
         yield (*path, name), "once decides that: remove one of them"
-    for one in needing_isolation(template):
+    for field_path in needing_isolation(template):
         if template.get("hostNetwork") or template.get("hostIPC") or template.get("network") != "bridge" or datasets_of(template):
-            yield (*path, *one), "needs the network bridge, and neither hostIPC nor a dataset: remove it"
-        elif one[-1] == "host":
+            yield (*path, *field_path), "needs the network bridge, and neither hostIPC nor a dataset: remove it"
+        elif field_path[-1] == "host":
             try:
-                IPv4Address(reduce(getitem, one, template))
+                IPv4Address(reduce(getitem, field_path, template))
             except ValueError:
-                yield (*path, *one), "must be an IPv4 address"
+                yield (*path, *field_path), "must be an IPv4 address"
 
 
 def _data(spec: dict[str, Any]) -> Iterator[Broken]:
@@ -189,10 +191,10 @@ def _data(spec: dict[str, Any]) -> Iterator[Broken]:
 
 
 def _placement(placement: dict[str, Any]) -> Iterator[Broken]:
-    nearest = placement.get("policy", "BinPack") == "LowestLatency"
-    if nearest and "region" not in placement:
+    is_lowest_latency = placement.get("policy", "BinPack") == "LowestLatency"
+    if is_lowest_latency and "region" not in placement:
         yield ("spec", "placement", "policy"), "LowestLatency needs a region: set spec.placement.region"
-    if not nearest and "region" in placement:
+    if not is_lowest_latency and "region" in placement:
         yield ("spec", "placement", "region"), "only the policy LowestLatency uses it: remove it, or set that policy"
 
 
@@ -214,12 +216,12 @@ def _strategy(strategy: dict[str, Any]) -> Iterator[Broken]:
                 f'must be a number of replicas or a share such as "25%", not {shown(figure)}',
             )
     rolling = strategy.get("type", "RollingUpdate") == "RollingUpdate"
-    if rolling and strategy.get("maxUnavailable", 0) in _NONE and strategy.get("maxSurge", 1) in _NONE:
+    if rolling and strategy.get("maxUnavailable", 0) in _ZERO and strategy.get("maxSurge", 1) in _ZERO:
         yield ("spec", "strategy", "maxSurge"), "maxSurge and maxUnavailable are both 0: nothing could ever be replaced"
 
 
 def _ending(spec: dict[str, Any], path: Path) -> Iterator[Broken]:
-    """Yields what breaks the rules for fields that only work that is to end can have."""
+    """Yields the broken rules for the fields that are only for work that ends, such as parallelism."""
     why = "its containers would restart forever: set the template's restartPolicy to OnFailure or Never"
     if not ends(spec["template"]):
         yield from (((*path, name), why) for name in ("parallelism", "ttlSecondsAfterFinished") if name in spec)
@@ -234,11 +236,11 @@ def _ending(spec: dict[str, Any], path: Path) -> Iterator[Broken]:
 def _template(template: dict[str, Any], path: Path) -> Iterator[Broken]:
     containers = template["containers"]
     inits = template.get("initContainers", [])
-    yield from _twice([container["name"] for container in containers], (*path, "containers"))
+    yield from _duplicate_names([container["name"] for container in containers], (*path, "containers"))
     yield from _inits(inits, {container["name"] for container in containers}, path)
     totals = Counter[str]()
     for index, container in enumerate(containers):
-        yield from _twice([entry["name"] for entry in container.get("env", [])], (*path, "containers", index, "env"))
+        yield from _duplicate_names([entry["name"] for entry in container.get("env", [])], (*path, "containers", index, "env"))
     for here, container in _lasting(template, path):
         yield from _probes(container, here)
         yield from _hooks(container, here)
@@ -271,19 +273,19 @@ def _size(template: dict[str, Any], path: Path) -> Iterator[Broken]:
 
 def _lasting(template: dict[str, Any], path: Path) -> list[tuple[Path, dict[str, Any]]]:
     """Returns containers and sidecars, and where they are."""
-    found = [((*path, "containers", index), container) for index, container in enumerate(template["containers"])]
+    containers = [((*path, "containers", index), container) for index, container in enumerate(template["containers"])]
     inits = enumerate(template.get("initContainers", []))
-    return found + [((*path, "initContainers", index), init) for index, init in inits if is_sidecar(init)]
+    return containers + [((*path, "initContainers", index), init) for index, init in inits if is_sidecar(init)]
 
 
 def _inits(inits: list[dict[str, Any]], taken: set[str], path: Path) -> Iterator[Broken]:
-    yield from _twice([init["name"] for init in inits], (*path, "initContainers"))
+    yield from _duplicate_names([init["name"] for init in inits], (*path, "initContainers"))
     for index, init in enumerate(inits):
         here = (*path, "initContainers", index)
         if init["name"] in taken:
             yield (*here, "name"), f'"{init["name"]}" is the name of a container, too'
-        yield from _twice([entry["name"] for entry in init.get("env", [])], (*here, "env"))
-        for name in () if is_sidecar(init) else _SIDECARS_ALONE & init.keys():
+        yield from _duplicate_names([entry["name"] for entry in init.get("env", [])], (*here, "env"))
+        for name in () if is_sidecar(init) else _SIDECAR_ONLY_FIELDS & init.keys():
             yield (*here, name), "needs restartPolicy: Always; others run alone, before the containers"
     if len(inits) + len(taken) > CONTAINERS_MAX:
         yield (*path, "initContainers"), f"more than CONTAINERS_MAX={CONTAINERS_MAX} with the containers"
@@ -336,15 +338,15 @@ def _uplink(template: dict[str, Any], path: Path, *, has_host_port: bool) -> Ite
 
 def _volumes(template: dict[str, Any], path: Path, *, sealed: bool) -> Iterator[Broken]:
     volumes = template.get("volumes", [])
-    yield from _twice([volume["name"] for volume in volumes], (*path, "volumes"))
+    yield from _duplicate_names([volume["name"] for volume in volumes], (*path, "volumes"))
     for index, volume in enumerate(volumes):
         if sum(kind in volume for kind in VOLUME_KINDS) != 1:
             yield (*path, "volumes", index), f"needs exactly one of {', '.join(VOLUME_KINDS)}"
         if "secret" in volume:
             yield from _secret(volume["secret"], (*path, "volumes", index, "secret"), sealed=sealed)
-        yield from _own_files(volume, (*path, "volumes", index))
+        yield from _downward_api_files(volume, (*path, "volumes", index))
         for number, source in enumerate(volume.get("projected", {}).get("sources", [])):
-            yield from _own_files(source, (*path, "volumes", index, "projected", "sources", number))
+            yield from _downward_api_files(source, (*path, "volumes", index, "projected", "sources", number))
         if ".." in volume.get("hostPath", {}).get("path", "").split("/"):
             yield (*path, "volumes", index, "hostPath", "path"), 'must not have ".." in it'
     yield from _logins(template.get("imagePullSecrets", []), volumes, (*path, "imagePullSecrets"), sealed=sealed)
@@ -354,7 +356,7 @@ def _volumes(template: dict[str, Any], path: Path, *, sealed: bool) -> Iterator[
             yield from _mounts(container.get("volumeMounts", []), known, (*path, kind, index, "volumeMounts"))
 
 
-def _own_files(source: dict[str, Any], path: Path) -> Iterator[Broken]:
+def _downward_api_files(source: dict[str, Any], path: Path) -> Iterator[Broken]:
     for index, item in enumerate(source.get("downwardAPI", {}).get("items", [])):
         where = (*path, "downwardAPI", "items", index)
         if ("fieldRef" in item) == ("resourceFieldRef" in item):
@@ -380,20 +382,20 @@ def _secret(secret: dict[str, Any], path: Path, *, sealed: bool) -> Iterator[Bro
 
 
 def _users(template: dict[str, Any], path: Path) -> Iterator[Broken]:
-    whole = template.get("securityContext", {})
-    if "runAsGroup" in whole and "runAsUser" not in whole:
+    pod_context = template.get("securityContext", {})
+    if "runAsGroup" in pod_context and "runAsUser" not in pod_context:
         yield (*path, "securityContext", "runAsGroup"), "needs runAsUser beside it"
     for kind in ("containers", "initContainers"):
         for index, container in enumerate(template.get(kind, [])):
             own = container.get("securityContext", {})
-            if "runAsGroup" in own and "runAsUser" not in {**whole, **own}:
+            if "runAsGroup" in own and "runAsUser" not in {**pod_context, **own}:
                 yield (*path, kind, index, "securityContext", "runAsGroup"), "needs runAsUser beside it"
 
 
 def _named(template: dict[str, Any], path: Path, *, sealed: bool) -> Iterator[Broken]:
     """Yields what is wrong in how a template names ConfigMaps and Secrets."""
-    for one in () if sealed else dict.fromkeys(references(template)):
-        yield path, f"{one} would be published, because its contents travel with the template: set spec.confidential"
+    for reference in () if sealed else dict.fromkeys(references(template)):
+        yield path, f"{reference} would be published, because its contents travel with the template: set spec.confidential"
     for kind in ("containers", "initContainers"):
         for index, container in enumerate(template.get(kind, [])):
             for number, entry in enumerate(container.get("env", [])):
@@ -405,19 +407,19 @@ def _named(template: dict[str, Any], path: Path, *, sealed: bool) -> Iterator[Br
                     yield (*path, kind, index, "envFrom", number), "needs exactly one of configMapRef, secretRef"
 
 
-def _logins(named: list[dict[str, Any]], volumes: list[dict[str, Any]], path: Path, *, sealed: bool) -> Iterator[Broken]:
+def _logins(pull_secrets: list[dict[str, Any]], volumes: list[dict[str, Any]], path: Path, *, sealed: bool) -> Iterator[Broken]:
     secrets = {volume["name"]: volume["secret"].get("files", {}) for volume in volumes if "secret" in volume}
-    for index, entry in enumerate(named):
+    for index, entry in enumerate(pull_secrets):
         if sealed and entry["name"] not in [volume["name"] for volume in volumes]:
             continue  # a Secret of the namespace
         if LOGIN_FILE not in secrets.get(entry["name"], {}):
             yield (*path, index, "name"), f"must name a volume with a secret that has the file {LOGIN_FILE}"
             continue
         try:
-            read = json.loads(secrets[entry["name"]][LOGIN_FILE])
+            login = json.loads(secrets[entry["name"]][LOGIN_FILE])
         except ValueError:
-            read = None
-        if not isinstance(read, dict) or not isinstance(read.get("auths"), dict):
+            login = None
+        if not isinstance(login, dict) or not isinstance(login.get("auths"), dict):
             yield (*path, index, "name"), f"{LOGIN_FILE} of that secret is not as docker login writes it: it has no auths"
 
 
@@ -455,15 +457,15 @@ def _probes(container: dict[str, Any], path: Path) -> Iterator[Broken]:
 
 
 def _hooks(container: dict[str, Any], path: Path) -> Iterator[Broken]:
-    for name, given in container.get("lifecycle", {}).items():
-        if len(given) != 1:
+    for name, hook in container.get("lifecycle", {}).items():
+        if len(hook) != 1:
             yield (*path, "lifecycle", name), "needs exactly one of exec, httpGet, sleep"
-        port = given.get("httpGet", {}).get("port")
+        port = hook.get("httpGet", {}).get("port")
         if isinstance(port, str) and port not in [listed.get("name") for listed in container.get("ports", [])]:
             yield (*path, "lifecycle", name, "httpGet", "port"), f'the container has no port with the name "{port}"'
 
 
-def _twice(names: list[str], path: Path) -> Iterator[Broken]:
+def _duplicate_names(names: list[str], path: Path) -> Iterator[Broken]:
     for index, name in enumerate(names):
         if name in names[:index]:
             yield (*path, index, "name"), f'"{name}" appears twice'
@@ -476,14 +478,14 @@ HARMLESS = {
     "SYS_RESOURCE": "a container's limits are what it asks for",
     "SYS_TIME": "containers can read the machine's clock, but cannot set it",
 }
-"""Capabilities that databases ask for and do without, and why nothing comes of them."""
+"""Databases ask for these capabilities and run without them. Each maps to why it has no effect."""
 
-_AHEAD = {
+_REVEALED_BY_POLICY = {
     "LowestCost": "which node is the cheapest",
     "LowestLatency": "which node is the nearest",
     "PriorityRoundRobin": "which node has the best priority",
 }
-"""What a placement reveals under each policy that ranks nodes by a figure of their operators."""
+"""Maps each policy that ranks nodes by a figure of their operators to what a placement then reveals."""
 
 
 def remarks(obj: dict[str, Any]) -> Iterator[Broken]:
@@ -502,9 +504,9 @@ def remarks(obj: dict[str, Any]) -> Iterator[Broken]:
     yield from _without_network(obj)
     yield from _revealing_policy(obj)
     yield from _zero_limits(obj)
-    yield from _unasked_gpus(obj)
-    yield from _unheard_capabilities(obj["spec"]["template"] if obj["kind"] == "Workload" else {})
-    yield from _mounted_by_operators(obj["spec"]["template"] if obj["kind"] == "Workload" else {})
+    yield from _gpu_variables(obj)
+    yield from _ignored_capabilities(obj["spec"]["template"] if obj["kind"] == "Workload" else {})
+    yield from _nfs_remarks(obj["spec"]["template"] if obj["kind"] == "Workload" else {})
     for index, container in enumerate(obj["spec"]["template"]["containers"] if obj["kind"] == "Workload" else ()):
         resources = container.get("resources", {})
         requests = resources.get("requests") or {}
@@ -513,8 +515,8 @@ def remarks(obj: dict[str, Any]) -> Iterator[Broken]:
                 where = ("spec", "template", "containers", index, "resources", "limits", name)
                 yield where, "is above the request: a node sets the limit aside"
     for index, init in enumerate(obj["spec"]["template"].get("initContainers", ()) if obj["kind"] == "Workload" else ()):
-        if not is_sidecar(init) and (more := larger(init, obj["spec"]["template"])):
-            yield ("spec", "template", "initContainers", index, "resources"), f"{SMALLER} {' and '.join(more)}"
+        if not is_sidecar(init) and (larger_resources := larger(init, obj["spec"]["template"])):
+            yield ("spec", "template", "initContainers", index, "resources"), f"{SMALLER} {' and '.join(larger_resources)}"
 
 
 def _without_network(obj: dict[str, Any]) -> Iterator[Broken]:
@@ -539,8 +541,10 @@ def _revealing_policy(obj: dict[str, Any]) -> Iterator[Broken]:
     is_run = obj["kind"] == "CronJob"
     where: Path = ("spec", "workload", "spec") if is_run else ("spec",)
     policy = (obj["spec"]["workload"] if is_run else obj)["spec"].get("placement", {}).get("policy")
-    if policy in _AHEAD:
-        reveals = f"({policy}) reveals {_AHEAD[policy]}, and whether that node has room: BinPack and Spread reveal less"
+    if policy in _REVEALED_BY_POLICY:
+        reveals = (
+            f"({policy}) reveals {_REVEALED_BY_POLICY[policy]}, and whether that node has room: BinPack and Spread reveal less"
+        )
         yield (*where, "placement", "policy"), reveals
 
 
@@ -558,7 +562,7 @@ def _zero_limits(obj: dict[str, Any]) -> Iterator[Broken]:
                     yield (*where, kind, index, "resources", "limits", name), remark
 
 
-def _unasked_gpus(obj: dict[str, Any]) -> Iterator[Broken]:
+def _gpu_variables(obj: dict[str, Any]) -> Iterator[Broken]:
     template = template_in(obj)
     where: Path = ("spec", "workload", "spec", "template") if obj["kind"] == "CronJob" else ("spec", "template")
     for kind in ("containers", "initContainers"):
@@ -568,14 +572,14 @@ def _unasked_gpus(obj: dict[str, Any]) -> Iterator[Broken]:
                     yield (*where, kind, index, "env", number), "is ignored: a container gets GPUs by the resource nvidia.com/gpu"
 
 
-def _mounted_by_operators(template: dict[str, Any]) -> Iterator[Broken]:
+def _nfs_remarks(template: dict[str, Any]) -> Iterator[Broken]:
     for index, volume in enumerate(template.get("volumes", [])):
         if "nfs" in volume:
             why = "works only on nodes of the namespace's owner that have mounted it (VEIL_NFS_MOUNTS): "
             yield ("spec", "template", "volumes", index, "nfs"), f"{why}a persistentVolumeClaim needs no server"
 
 
-def _unheard_capabilities(template: dict[str, Any]) -> Iterator[Broken]:
+def _ignored_capabilities(template: dict[str, Any]) -> Iterator[Broken]:
     for kind in ("containers", "initContainers"):
         for index, container in enumerate(template.get(kind, [])):
             added = container.get("securityContext", {}).get("capabilities", {}).get("add", [])
@@ -593,11 +597,13 @@ def _limits(resources: dict[str, Any], path: Path) -> Iterator[Broken]:
 
 
 def _envelope(obj: dict[str, Any]) -> Iterator[Broken]:
-    """Yields what keeps the public part off the chain in every cluster. The writer knows what the cluster at hand takes."""
+    """Yields what keeps the public part off the chain in every cluster. The writing node checks the limits of its own cluster."""
     for label in obj["metadata"].get("labels", {}).keys() & STEERING_LABELS.keys() if obj["kind"] == "Workload" else ():
         field = STEERING_LABELS[label]
-        meant = f"spec.{SPEC_FIELDS[field]}" if field in SPEC_FIELDS else f"status.{PLACES if field == 'places' else field}"
-        yield ("metadata", "labels", label), f"stands for {meant} on the chain: set that instead"
+        proper_field = (
+            f"spec.{SPEC_FIELDS[field]}" if field in SPEC_FIELDS else f"status.{PLACES if field == 'places' else field}"
+        )
+        yield ("metadata", "labels", label), f"stands for {proper_field} on the chain: set that instead"
     try:
         require_room(obj, extensible=True)
     except LimitExceeded as error:

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from jsonschema import ValidationError
 
 MESSAGE_MAX_CHARS = 300
-"""How much of what a wrong value's own parser says is repeated."""
+"""How much of a format parser's error message is repeated."""
 
 
 def schema_errors(obj: dict[str, Any], kind: str) -> "list[ValidationError]":
@@ -30,7 +30,7 @@ def conforms(value: Any, part: Schema | bool) -> bool:
 
 @cache
 def _validator_class() -> Any:
-    """Returns jsonschema's validator with Veil's patterns and formats, and for which 1.0 is no integer."""
+    """Returns jsonschema's validator with Veil's patterns and formats, and with 1.0 not counting as an integer."""
     from jsonschema import Draft202012Validator, ValidationError, validators
 
     def check_pattern(validator: Any, text: str, instance: Any, part: Schema) -> Iterator[ValidationError]:

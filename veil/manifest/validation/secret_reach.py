@@ -6,7 +6,7 @@ from veil.manifest.references import references
 from veil.manifest.values.organisations import ANNOTATION, FIELD, named_in, workload_spec
 from veil.types import Obj
 
-_WHICH = "`veil get nodes -o json` shows each node's operator and organisation"
+_HOW_TO_LIST = "`veil get nodes -o json` shows each node's operator and organisation"
 
 
 def _accounts_of(node: Obj) -> set[str]:
@@ -21,16 +21,18 @@ def _active(nodes: list[Obj]) -> list[Obj]:
 def unknown_notes(accounts: Iterable[str], nodes: list[Obj]) -> Iterator[str]:
     """Yields a sentence for each account that stands for no Active node."""
     known = set[str]().union(*map(_accounts_of, _active(nodes)))
-    yield from (f"the organisation {one} has no Active node: {_WHICH}" for one in accounts if one.lower() not in known)
+    yield from (
+        f"the organisation {account} has no Active node: {_HOW_TO_LIST}" for account in accounts if account.lower() not in known
+    )
 
 
 def warnings(obj: Obj, namespace: Obj | None, nodes: Callable[[], list[Obj]]) -> Iterator[str]:
-    """Yields the unknown organisations of a valid object, or that its Secrets can go to nodes of any organisation."""
-    if named := named_in(obj):
-        yield from unknown_notes(named, nodes())
+    """Yields a warning for each unknown organisation of a valid object, or one if its Secrets can go to any organisation."""
+    if accounts := named_in(obj):
+        yield from unknown_notes(accounts, nodes())
         return
     template = workload_spec(obj).get("template") if obj["kind"] in ("Workload", "CronJob") else None
-    if not template or named_in(namespace) or not any(one.kind == "Secret" for one in references(template)):
+    if not template or named_in(namespace) or not any(reference.kind == "Secret" for reference in references(template)):
         return
     active = _active(nodes())
     if active and not set.intersection(*map(_accounts_of, active)):

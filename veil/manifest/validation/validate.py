@@ -28,7 +28,7 @@ from veil.manifest.values.whole_figures import with_whole_figures
 from veil.types import Obj
 
 ERRORS_MAX = 50
-"""How many errors of one file are told."""
+"""How many errors of one file are reported."""
 
 _INSTEAD = {
     "ReplicaSet": "write a Deployment",
@@ -69,19 +69,19 @@ _INSTEAD = {
     ),
     "Lease": f"each renewal would be a transaction: {NEEDS_KUBERNETES}",
 }
-"""Kinds of Kubernetes that nobody writes here, and the way out."""
+"""Maps each kind of Kubernetes that Veil refuses to what the author can do instead."""
 
 NEEDLESS = {
     **dict.fromkeys(("ServiceAccount", *ROLE_KINDS), NO_TOKENS),
     "StorageClass": "persistent data is in directories of nodes",
 }
-"""Kinds of Kubernetes without which everything runs as well here, and why."""
+"""Maps each kind of Kubernetes that Veil does not need to the reason."""
 
 _INSTEAD |= {kind: f"leave it out: {why}" for kind, why in NEEDLESS.items()}
 _INSTEAD |= dict.fromkeys(ROLE_KINDS, "leave it out here, and apply roles for people with `veil apply` or kubectl")
 
 REFUSED_KINDS = frozenset(_INSTEAD)
-"""Kinds of Kubernetes that are known and not taken."""
+"""Veil knows these kinds of Kubernetes, and refuses them."""
 
 
 def why_needless(document: Any) -> str:
@@ -93,7 +93,7 @@ def why_needless(document: Any) -> str:
 
 
 def refusal_of(kind: str) -> str:
-    """Returns the refusal of one of REFUSED_KINDS, with the way out."""
+    """Returns the refusal of one of REFUSED_KINDS, with what to do instead."""
     return f"{kind} is not supported: {_INSTEAD[kind]}"
 
 
@@ -110,14 +110,15 @@ class GivenObject(NamedTuple):
     unit: str = ""
     """Names the Kustomization or release that it comes from: see :mod:`veil.gitops.build.units`."""
     random: tuple[tuple[tuple[str, ...], Any], ...] = ()
-    """Holds the fields that a chart draws anew each time, with a second draw: see :mod:`veil.gitops.build.random_values`."""
+    """Holds the fields that a chart makes random each time, with a second draw: see :mod:`veil.gitops.build.random_values`.
+    """
 
 
 def read(
     text: str | bytes, file: str = "", *, kinds: Sequence[str] = KINDS, left_out: Callable[[str], None] | None = None
 ) -> list[Obj]:
-    """Returns the objects alone of :func:`read_given`."""
-    return [one.obj for one in read_given(text, file, kinds=kinds, left_out=left_out)]
+    """Returns what :func:`read_given` does, but only the objects."""
+    return [given.obj for given in read_given(text, file, kinds=kinds, left_out=left_out)]
 
 
 def read_given(
@@ -131,14 +132,14 @@ def read_given(
 ) -> list[GivenObject]:
     """Returns the valid objects of a manifest. Raises ManifestInvalid with the errors of all its documents.
 
-    ``left_out`` hears of each object of a kind that is not needed here; without it they are errors. Without ``rules`` only
-    the schemas judge: a file can then name an object that an earlier release stored, and that this one would refuse.
+    ``left_out`` gets a message for each object of a kind that is not needed here; without it they are errors. Without ``rules``
+    only the schemas judge: a file can then name an object that an earlier release stored, and that this one would refuse.
     """
     objects: list[GivenObject] = []
     errors: list[FieldError] = []
-    faulty: list[object] = []
-    seen: dict[tuple[str, str, str], int] = {}
-    for located in (one for document in load(text, file, limits=limits) for one in document.listed()):
+    faulty_kinds: list[object] = []
+    first_lines: dict[tuple[str, str, str], int] = {}
+    for located in (item for document in load(text, file, limits=limits) for item in document.listed()):
         kind = _kind_of(located)
         if left_out is not None and (why := why_needless(located.value)) and not (kind in ROLE_KINDS and kind in kinds):
             left_out(str(located.error(("kind",), f"{kind} is left out: {why}")))
@@ -147,16 +148,18 @@ def read_given(
             obj, verdicts = validate_and_judge(located, kinds=kinds, rules=rules)
         except ManifestInvalid as invalid:
             errors += invalid.errors
-            faulty.append(kind)
+            faulty_kinds.append(kind)
             continue
         key = identity_of(obj)
-        if key in seen and not (kind in ROLE_KINDS and any(obj == given.obj for given in objects)):
-            errors.append(located.error(("metadata", "name"), f"{key[0]} {key[2]} is already defined, in line {seen[key]}"))
-            faulty.append(kind)
-        seen.setdefault(key, located.line_of(("metadata", "name")))
+        if key in first_lines and not (kind in ROLE_KINDS and any(obj == given.obj for given in objects)):
+            errors.append(
+                located.error(("metadata", "name"), f"{key[0]} {key[2]} is already defined, in line {first_lines[key]}")
+            )
+            faulty_kinds.append(kind)
+        first_lines.setdefault(key, located.line_of(("metadata", "name")))
         objects.append(GivenObject(obj, file, located.line_of(()), written_as(kind, obj), verdicts))
     if errors:
-        raise ManifestInvalid(errors[:ERRORS_MAX], hint=_hint(faulty))
+        raise ManifestInvalid(errors[:ERRORS_MAX], hint=_hint(faulty_kinds))
     return objects
 
 
@@ -204,7 +207,7 @@ def validate_and_judge(
 
 
 def _without_nulls(value: Any) -> Any:
-    """A field that is null is as if it were left out: templates without values write that."""
+    """Removes the fields that are null. A chart's template writes null where it has no value."""
     if isinstance(value, dict):
         return {name: _without_nulls(below) for name, below in value.items() if below is not None}
     return [_without_nulls(item) for item in value] if isinstance(value, list) else value
@@ -245,9 +248,9 @@ def _errors(located: Located, kinds: Sequence[str], *, rules: bool) -> Iterator[
     if not isinstance(value, dict):
         yield located.error((), f"must be an object with apiVersion, kind and metadata, not {shown(value)}")
         return
-    wrong = list(_wrong_type(located, value, kinds))
-    yield from wrong
-    is_other_form = wrong and any(form.kind == value.get("kind") for form in FORMS)
+    type_errors = list(_wrong_type(located, value, kinds))
+    yield from type_errors
+    is_other_form = type_errors and any(form.kind == value.get("kind") for form in FORMS)
     if value.get("kind") not in kinds or is_other_form:
         return
     errors = schema_errors(value, value["kind"])
@@ -274,8 +277,8 @@ def _wrong_type(located: Located, value: Obj, kinds: Sequence[str]) -> Iterator[
         return
     known = [*kinds, *(form.kind for form in FORMS if form.stored in kinds and form.kind not in kinds)]
     if isinstance(kind, str) and kind not in known and isinstance(version, str) and not version.startswith("veil.dev"):
-        meant = near(kind, [form.kind for form in FORMS if form.api_version == version and form.kind in known])
-        way_out = meant or f": leave it out, or write one of {', '.join(known)}"
+        suggestion = near(kind, [form.kind for form in FORMS if form.api_version == version and form.kind in known])
+        way_out = suggestion or f": leave it out, or write one of {', '.join(known)}"
         yield located.error(("kind",), f"Veil has no kind {shown(kind)} in {shown(version)}{way_out}")
         return
     if "apiVersion" in value and version != API_VERSION:

@@ -24,7 +24,7 @@ def conditions_of(obj: Obj) -> list[StatusCondition]:
 
 def find_condition(obj: Obj, kind: str) -> StatusCondition:
     """Returns the object's condition of this type; empty if it has none."""
-    return next((one for one in conditions_of(obj) if one.get("type") == kind), StatusCondition())
+    return next((condition for condition in conditions_of(obj) if condition.get("type") == kind), StatusCondition())
 
 
 def new_condition(
@@ -32,5 +32,8 @@ def new_condition(
 ) -> StatusCondition:
     """Returns the condition that follows the one of its type in ``before``. ``holds`` is None where that is unknown."""
     status = "Unknown" if holds is None else str(bool(holds))
-    since = next((one.get("lastTransitionTime") for one in before if (one["type"], one.get("status")) == (kind, status)), None)
+    since = next(
+        (earlier.get("lastTransitionTime") for earlier in before if (earlier["type"], earlier.get("status")) == (kind, status)),
+        None,
+    )
     return {"type": kind, "status": status, "reason": reason, "message": message, "lastTransitionTime": since or now}

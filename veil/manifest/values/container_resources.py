@@ -19,11 +19,13 @@ _SIDES = ("requests", "limits")
 _LISTS = ("containers", "initContainers")
 
 RESERVED_ONLY = "veil.dev/reserved-only"
-"""A node puts this annotation on a Workload that is stored without its author's requests and limits, as nodes before 0.8.0 store
-it. Its requests then show what is reserved."""
+"""A node puts this annotation on a Workload that is stored without its author's requests and limits.
+
+Nodes before 0.8.0 store it so. Its requests then show what is reserved.
+"""
 
 ByContainer = dict[str, dict[str, dict[str, str]]]
-"""The ``resources`` of containers, by their names."""
+"""Maps the name of each container to its ``resources``."""
 
 
 def parse_figure(resource: str, value: Any) -> int:
@@ -43,12 +45,14 @@ def asked(resources: Mapping[str, Any]) -> dict[str, Any]:
 def amounts(resources: Mapping[str, Any]) -> dict[str, dict[str, int]]:
     """Returns ``resources`` as numbers. Raises InvalidInput for anything but requests and limits of known resources."""
     try:
-        found = {side: {name: parse_figure(name, value) for name, value in given.items()} for side, given in resources.items()}
+        numbers = {
+            side: {name: parse_figure(name, value) for name, value in figures.items()} for side, figures in resources.items()
+        }
     except (AttributeError, KeyError) as error:
         raise InvalidInput(f"resources are quantities of {', '.join(_PARSERS)} and GPUs") from error
-    if found.keys() - set(_SIDES):
+    if numbers.keys() - set(_SIDES):
         raise InvalidInput(f"resources are {' and '.join(_SIDES)}")
-    return {side: given for side, given in found.items() if given}
+    return {side: figures for side, figures in numbers.items() if figures}
 
 
 def as_requests(figures: Mapping[str, int]) -> dict[str, dict[str, str]]:
@@ -59,18 +63,18 @@ def as_requests(figures: Mapping[str, int]) -> dict[str, dict[str, str]]:
 
 def as_text(resources: Mapping[str, Any]) -> dict[str, dict[str, str]]:
     """Returns valid ``resources`` as they are stored."""
-    return {side: {name: str(value) for name, value in given.items()} for side, given in resources.items() if given}
+    return {side: {name: str(value) for name, value in figures.items()} for side, figures in resources.items() if figures}
 
 
 def written_in(template: Obj) -> ByContainer:
     """Returns the requests and limits of each container and init container of a valid template."""
-    return {one["name"]: as_text(one.get("resources", {})) for one in _all(template)}
+    return {container["name"]: as_text(container.get("resources", {})) for container in _all_containers(template)}
 
 
 def reserved_in(template: Obj) -> ByContainer:
     """Returns what a node reserves for each container of a valid template, as requests."""
-    reserved = {one["name"]: as_requests(asked(amounts(one.get("resources", {})))) for one in lasting(template)}
-    return {one["name"]: reserved.get(one["name"], {}) for one in _all(template)}
+    reserved = {container["name"]: as_requests(asked(amounts(container.get("resources", {})))) for container in lasting(template)}
+    return {container["name"]: reserved.get(container["name"], {}) for container in _all_containers(template)}
 
 
 def with_resources(template: Obj, resources: ByContainer) -> Obj:
@@ -80,7 +84,7 @@ def with_resources(template: Obj, resources: ByContainer) -> Obj:
         rest = {name: value for name, value in container.items() if name != "resources"}
         return rest | ({"resources": own} if (own := resources.get(container["name"])) else {})
 
-    return template | {kind: [changed(one) for one in template[kind]] for kind in _LISTS if kind in template}
+    return template | {kind: [changed(entry) for entry in template[kind]] for kind in _LISTS if kind in template}
 
 
 def as_reserved(template: Obj) -> Obj:
@@ -93,5 +97,5 @@ def is_reserved_only(workload: Obj) -> bool:
     return RESERVED_ONLY in (workload["metadata"].get("annotations") or {})
 
 
-def _all(template: Obj) -> list[Obj]:
-    return [one for kind in _LISTS for one in template.get(kind) or ()]
+def _all_containers(template: Obj) -> list[Obj]:
+    return [container for kind in _LISTS for container in template.get(kind) or ()]

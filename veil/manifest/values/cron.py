@@ -23,10 +23,13 @@ _DAYS = {2: "1-31", 4: "0-6"}
 
 
 def _with_steps(fields: list[str]) -> str:
-    """Rewrites steps of days as Kubernetes reads them: with days in both fields something is due on either, and ``*/2`` names
-    days, unlike ``*``. Source: robfig/cron, getRange."""
-    for place, every in _DAYS.items():
-        fields[place] = ",".join(re.sub(r"\A\*(?=/(?!0*1\Z))", every, part) for part in fields[place].split(","))
+    """Rewrites a step such as ``*/2`` in the fields for days, so that it is read as in Kubernetes.
+
+    If both fields name days, a schedule is due on either. ``*/2`` counts as naming days, unlike ``*``. Source: robfig/cron,
+    getRange.
+    """
+    for place, all_days in _DAYS.items():
+        fields[place] = ",".join(re.sub(r"\A\*(?=/(?!0*1\Z))", all_days, part) for part in fields[place].split(","))
     return " ".join(fields)
 
 
@@ -50,20 +53,20 @@ class CronSchedule:
 
     def latest(self, since_s: float, until_s: float) -> int | None:
         """Returns the last time after ``since_s`` and not after ``until_s``."""
-        found = self._next(int(until_s) + 1, reverse=True)
-        return found if found is not None and found > since_s else None
+        due_s = self._next(int(until_s) + 1, reverse=True)
+        return due_s if due_s is not None and due_s > since_s else None
 
     def _next(self, at_s: float, *, reverse: bool) -> int | None:
         from cronsim import CronSim, CronSimError  # only where there are schedules
 
         try:
             times = CronSim(self._text, datetime.fromtimestamp(int(at_s), self._zone), reverse=reverse)
-            found: datetime | None = next(times, None)
+            due: datetime | None = next(times, None)
         except CronSimError as error:
             raise InvalidInput(
                 f"is not a valid schedule: {str(error).lower()}, for example 0 3 * * * for every night at three"
             ) from error
-        return None if found is None else int(found.timestamp())
+        return None if due is None else int(due.timestamp())
 
 
 def time_zone(name: str) -> tzinfo:

@@ -28,8 +28,8 @@ def vendors_of(template: Mapping[str, Any]) -> list[str]:
 
 def wish_of(template: Mapping[str, Any]) -> GpuWish:
     """Returns the wish of a valid template. Without a GPU it is the default."""
-    said = {name: template[field] for field, name in FIELDS.items() if field in template}
-    return GpuWish(vendor=next(iter(vendors_of(template)), NVIDIA), **said)
+    fields = {name: template[field] for field, name in FIELDS.items() if field in template}
+    return GpuWish(vendor=next(iter(vendors_of(template)), NVIDIA), **fields)
 
 
 def without_wish(template: Obj) -> Obj:

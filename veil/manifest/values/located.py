@@ -29,13 +29,13 @@ class Located:
     file: str = ""
     lines: dict[Path, int] = field(default_factory=dict)
     typed: dict[Path, str] = field(default_factory=dict)
-    """Numbers, and what may be one, that are written in another way than they are shown."""
+    """Holds the text as typed of each number, or possible number or boolean, that would be shown differently."""
     written_at: Callable[[Path], Path] = as_is
-    """Where its author wrote what is at a path of the value."""
+    """Maps a path in ``value`` to the path at which its author wrote that field."""
     fields: Callable[[], dict[str, Any]] | None = None
-    """The schema of what its author wrote, where that is another one than the value's."""
+    """Returns the schema of what its author wrote, if that differs from the schema of ``value``."""
     message: str = ""
-    """Kubernetes' type of what its author wrote; empty for Veil's own form."""
+    """Names Kubernetes' type of what its author wrote; empty for Veil's own form."""
 
     def around(self, path: Path) -> dict[str, Any] | None:
         """Returns the part of :attr:`fields` that should have ``path``, empty where it has no such part; None without fields."""
@@ -55,18 +55,18 @@ class Located:
     def listed(self) -> "list[Located]":
         """Returns the items of a list, as tools write several objects into one; anything else is one object.
 
-        ``kind: List`` has any; those of a ``ConfigMapList`` are ConfigMaps, whether they say so or not.
+        The items of ``kind: List`` have any kind; those of a ``ConfigMapList`` are ConfigMaps, whether they say so or not.
         """
         whole = self.value if isinstance(self.value, dict) else {}
         kind, items = str(whole.get("kind", "")), whole.get("items")
         if not kind.endswith("List") or not isinstance(items, list):
             return [self]
-        if alike := kind.removesuffix("List"):
-            known = {"apiVersion": whole.get("apiVersion"), "kind": alike}
-            items = [{**known, **item} if isinstance(item, dict) else item for item in items]
+        if item_kind := kind.removesuffix("List"):
+            type_fields = {"apiVersion": whole.get("apiVersion"), "kind": item_kind}
+            items = [{**type_fields, **item} if isinstance(item, dict) else item for item in items]
 
-        def below(known: dict[Path, Any], index: int) -> dict[Path, Any]:
-            return {path[2:]: found for path, found in known.items() if path[:2] == ("items", index)}
+        def below(by_path: dict[Path, Any], index: int) -> dict[Path, Any]:
+            return {path[2:]: entry for path, entry in by_path.items() if path[:2] == ("items", index)}
 
         return [Located(item, self.file, below(self.lines, index), below(self.typed, index)) for index, item in enumerate(items)]
 
@@ -82,9 +82,9 @@ def path_text(path: Path) -> str:
         if isinstance(part, int):
             text += f"[{part}]"
             continue
-        shown = part if len(part) <= KEY_SHOWN_MAX_CHARS else part[:KEY_SHOWN_MAX_CHARS] + "…"
+        key = part if len(part) <= KEY_SHOWN_MAX_CHARS else part[:KEY_SHOWN_MAX_CHARS] + "…"
         if _PLAIN_KEY.match(part):
-            text += f".{shown}" if text else shown
+            text += f".{key}" if text else key
         else:
-            text += f"[{json.dumps(shown, ensure_ascii=False)}]"
+            text += f"[{json.dumps(key, ensure_ascii=False)}]"
     return text

@@ -24,7 +24,7 @@ def named_in(obj: Obj | None) -> list[str]:
 
 def as_bytes(accounts: Iterable[str]) -> tuple[bytes, ...]:
     """Returns valid accounts as an envelope has them, each once."""
-    return tuple(dict.fromkeys(bytes.fromhex(one.removeprefix("0x")) for one in accounts))
+    return tuple(dict.fromkeys(bytes.fromhex(account.removeprefix("0x")) for account in accounts))
 
 
 def as_texts(accounts: Collection[bytes]) -> list[str]:
@@ -33,4 +33,4 @@ def as_texts(accounts: Collection[bytes]) -> list[str]:
         return []
     from eth_utils.address import to_checksum_address  # slow to import, and commands need only the rest
 
-    return [to_checksum_address(one) for one in accounts]
+    return [to_checksum_address(account) for account in accounts]

@@ -19,10 +19,10 @@ _BASED = re.compile(r"0(?:x[0-9a-fA-F]{1,32}|o[0-7]{1,32})\Z", re.ASCII)
 _FLOAT = re.compile(r"[-+]?(?:\.[0-9]+|(?:0|[1-9][0-9]*)(?:\.[0-9]*)?)(?:[eE][-+]?[0-9]{1,3})?\Z", re.ASCII)
 
 WORDS = {
-    word: meant
-    for meant, words in ((True, "y yes on"), (False, "n no off"))
-    for one in words.split()
-    for word in (one, one.capitalize(), one.upper())
+    word: truth
+    for truth, words in ((True, "y yes on"), (False, "n no off"))
+    for lower_case in words.split()
+    for word in (lower_case, lower_case.capitalize(), lower_case.upper())
 }
 """These words are true or false in YAML 1.1 alone."""
 
@@ -66,9 +66,9 @@ def _old_number(text: str) -> int | float | None:
     if len(text) > NUMBER_MAX_CHARS or not text[:1].isascii() or text[:1] not in "+-.0123456789":
         return None
     text = text.replace("_", "")
-    if whole := _OLD_INT.match(text):
-        sign, *digits = whole.groups()
-        base, found = next((base, one) for base, one in zip((2, 16, 8, 10), digits, strict=True) if one is not None)
-        return int(sign + found, base)
+    if match := _OLD_INT.match(text):
+        sign, *digits = match.groups()
+        base, digit_text = next((base, group) for base, group in zip((2, 16, 8, 10), digits, strict=True) if group is not None)
+        return int(sign + digit_text, base)
     number = float(text) if _OLD_FLOAT.match(text) else None
     return None if number in (float("inf"), float("-inf")) else number

@@ -1,4 +1,4 @@
-"""Reads what a node shows of its chain's standstill. Only the node that answered has this on its Node."""
+"""Reads what a node reports when its chain makes no blocks. Only the answering node's own Node object has this."""
 
 from collections.abc import Iterable
 

@@ -41,7 +41,8 @@ class VersionRange:
 
     def __contains__(self, version: Version) -> bool:
         return any(
-            all(bound.holds(version) for bound in bounds) and (named or not version.prerelease) for bounds, named in self._choices
+            all(bound.holds(version) for bound in bounds) and (names_prerelease or not version.prerelease)
+            for bounds, names_prerelease in self._choices
         )
 
     def __str__(self) -> str:
@@ -62,7 +63,7 @@ def _bounds(choice: str, text: str) -> tuple[list[_Bound], bool]:
         choice = f">={between.group(1)} <={between.group(6)}"
     terms = [_TERM.fullmatch(term) for term in _SPACE_AFTER_SIGN.sub("", choice.replace(",", " ")).split()]
     bounds: list[_Bound] = []
-    named = False
+    names_prerelease = False
     for term in terms or [None]:
         if term is None:
             raise _not_a_range(text)
@@ -70,9 +71,9 @@ def _bounds(choice: str, text: str) -> tuple[list[_Bound], bool]:
         numbers = [int(part) for part in _leading_numbers(parts)]
         if pre and len(numbers) < 3:
             raise _not_a_range(text)
-        named = named or bool(pre)
+        names_prerelease = names_prerelease or bool(pre)
         bounds += _expanded((sign or "=").replace("~>", "~"), numbers, pre)
-    return bounds, named
+    return bounds, names_prerelease
 
 
 def _leading_numbers(parts: list[str | None]) -> Iterator[str]:
@@ -86,7 +87,7 @@ def _expanded(sign: str, numbers: list[int], pre: str | None) -> Iterator[_Bound
     """Returns a term as plain bounds. ``numbers`` are the one to three that were written; none for ``*``."""
     if not numbers:
         if sign in ("<", ">"):
-            yield _Bound("<", Version(0, 0, 0, "0"))  # nothing is
+            yield _Bound("<", Version(0, 0, 0, "0"))  # no version is below this one
         return
     low = _version(numbers, pre)
     partial = len(numbers) < 3

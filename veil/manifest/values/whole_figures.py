@@ -9,7 +9,7 @@ from veil.kube_rules.quantity import in_whole_bytes, in_whole_millicores
 
 _RESOURCES = ("memory", "ephemeral-storage", "storage")
 _SIZES = {"requests": _RESOURCES, "limits": _RESOURCES, "emptyDir": ("sizeLimit",), "claim": ("size",)}
-"""The fields that are sizes, by the field that holds them."""
+"""Maps each field that holds sizes to the names of those sizes."""
 
 _HOLDERS = {"spec", "template", "jobTemplate", "workload", "containers", "initContainers", "resources", "volumes"}
 _HOLDERS |= {"volumeClaimTemplates", "ephemeral", "volumeClaimTemplate", *_SIZES}
