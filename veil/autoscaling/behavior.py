@@ -20,10 +20,10 @@ DEFAULTS: dict[str, Obj] = {
         "policies": [{"type": "Percent", "value": 100, "periodSeconds": 15}],
     },
 }
-"""Kubernetes' defaults."""
+"""These are Kubernetes' defaults."""
 
 REMEMBERED_S = 3600.0
-"""The longest window or period that the schema allows."""
+"""How long the history keeps an entry: the longest window or period that the schema allows."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -31,14 +31,17 @@ class ScalingHistory:
     """Holds what the acting node remembers of one autoscaler, each entry with its time."""
 
     asked: tuple[tuple[float, int], ...] = ()
-    """What the metrics asked for."""
+    """How many replicas the metrics asked for at each look."""
     steps: tuple[tuple[float, int], ...] = ()
-    """By how many replicas the number was changed."""
+    """By how many replicas the number changed at each step."""
     unknown_step_s: float = -inf
-    """When the number was last changed before this history began. How far is not known, so it has used up its periods."""
+    """When the number was last changed before this history began.
+
+    Its size is unknown, so no policy allows another change within its period.
+    """
 
     def with_asked(self, replicas: int, now_s: float) -> "ScalingHistory":
-        """Returns the history after a look."""
+        """Returns the history after a look at which the metrics asked for ``replicas``."""
         return replace(self, asked=(*_within(self.asked, REMEMBERED_S, now_s), (now_s, replicas)))
 
     def with_step(self, change: int, now_s: float) -> "ScalingHistory":
@@ -55,7 +58,7 @@ def _rules(behavior: Obj, direction: str) -> Obj:
 
 
 def stabilised(behavior: Obj, replicas: int, asked: int, history: ScalingHistory, now_s: float) -> int:
-    """Returns the number nearest to ``asked`` that every look within the window of its direction has asked for, or beyond."""
+    """Returns the number that moves from ``replicas`` towards ``asked`` only as far as every look in the window agrees."""
     window_s = _rules(behavior, UP if asked > replicas else DOWN)["stabilizationWindowSeconds"]
     recent = [asked, *(value for _, value in _within(history.asked, window_s, now_s))]
     return max(replicas, min(recent)) if asked > replicas else min(replicas, max(recent))
@@ -74,5 +77,5 @@ def _allowed(policy: Obj, sign: int, replicas: int, history: ScalingHistory, now
     if history.unknown_step_s > now_s - policy["periodSeconds"]:
         return 0
     moved = sum(change for _, change in _within(history.steps, policy["periodSeconds"], now_s))
-    whole: int = policy["value"] if policy["type"] == "Pods" else ceil(Fraction((replicas - moved) * policy["value"], 100))
-    return max(0, whole - sign * moved)
+    period_limit: int = policy["value"] if policy["type"] == "Pods" else ceil(Fraction((replicas - moved) * policy["value"], 100))
+    return max(0, period_limit - sign * moved)

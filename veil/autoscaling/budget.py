@@ -1,8 +1,8 @@
 """Keeps a namespace's autoscalers within a share of its owner's hourly limit.
 
-The committee counts what an organisation asks of others' nodes (:mod:`veil.store.journal.asked`), and tells no home node
-its count. So the autoscalers count their own part, and leave the rest of the limit to rollouts and repairs.
-Every added replica counts, also one that ran an hour ago: the committee takes that from the allowance for repairs.
+The committee counts what an organisation asks of others' nodes (:mod:`veil.store.journal.asked`), and does not report its count
+to any home node. So the autoscalers count their own part, and leave the rest of the limit to rollouts and repairs. Every added
+replica counts, also one that ran an hour ago: the committee takes that from the allowance for repairs.
 """
 
 from collections.abc import Iterable
@@ -14,8 +14,11 @@ from veil.types import Obj, rfc3339
 
 SHARE = 0.5
 SAVED_HOURS = 24
-"""Load follows the day, so a night's share is there in the morning. The committee saves for a week: a count that is lost with the
-namespace's last autoscaler costs a fourteenth of that."""
+"""For how many hours an unused share is saved. Load follows the day, so a night's share is available in the morning.
+
+The committee saves for a week: a count that is lost with the
+namespace's last autoscaler costs a fourteenth of that.
+"""
 
 HOUR_S = 3600
 FIELD = "veilAllowance"
@@ -33,16 +36,18 @@ class GrowthBudget:
     @classmethod
     def of(cls, statuses: Iterable[Obj], per_hour: int, now_s: float) -> "GrowthBudget":
         """Returns the highest count that these statuses have; one that cannot be read counts nothing."""
-        found = [cls(per_hour)]
+        budgets = [cls(per_hour)]
         for status in statuses:
             try:
-                found.append(cls(per_hour, float(status[FIELD]["used"]), datetime.fromisoformat(status[FIELD]["at"]).timestamp()))
+                budgets.append(
+                    cls(per_hour, float(status[FIELD]["used"]), datetime.fromisoformat(status[FIELD]["at"]).timestamp())
+                )
             except (KeyError, TypeError, ValueError):
                 continue
-        return max(found, key=lambda one: one.used_at(now_s))
+        return max(budgets, key=lambda budget: budget.used_at(now_s))
 
     def used_at(self, now_s: float) -> float:
-        """Returns what is still spent: time gives it back."""
+        """Returns how much is still spent at ``now_s``. The share refills with time."""
         return max(0.0, self.used - SHARE * self.per_hour * max(0.0, now_s - self.at_s) / HOUR_S)
 
     def room(self, now_s: float) -> int:
@@ -50,7 +55,7 @@ class GrowthBudget:
         return max(0, floor(SHARE * self.per_hour * SAVED_HOURS - self.used_at(now_s)))
 
     def spend(self, replicas: int, now_s: float) -> "GrowthBudget":
-        """Returns the count after adding so many."""
+        """Returns the budget after adding ``replicas``."""
         return GrowthBudget(self.per_hour, self.used_at(now_s) + replicas, now_s) if replicas > 0 else self
 
     def shown(self, now_s: float) -> Obj:

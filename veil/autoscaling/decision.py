@@ -41,7 +41,7 @@ class ScalingDecision:
     replicas: int
     verdicts: Mapping[str, ScalingVerdict]
     history: ScalingHistory
-    """The history with this look. The caller adds the step, once it is written."""
+    """Includes this look. The caller adds the step, once it is written."""
     cause: str = ""
     """Says why the number changes."""
     current_metrics: Sequence[Obj] = ()
@@ -49,10 +49,12 @@ class ScalingDecision:
 
 FOUND = ScalingVerdict(True, "SucceededGetScale", "the workload was found")
 _READY = ScalingVerdict(True, "ReadyForNewScale", "no stabilisation window delays a change")
-_LATER_UP = ScalingVerdict(True, "ScaleUpStabilized", "recent looks asked for fewer replicas, and the lowest number counts")
-_LATER_DOWN = ScalingVerdict(True, "ScaleDownStabilized", "recent looks asked for more replicas, and the highest number counts")
+_UP_STABILISED = ScalingVerdict(True, "ScaleUpStabilized", "recent looks asked for fewer replicas, and the lowest number counts")
+_DOWN_STABILISED = ScalingVerdict(
+    True, "ScaleDownStabilized", "recent looks asked for more replicas, and the highest number counts"
+)
 _PAUSED = ScalingVerdict(False, "ScalingDisabled", "the workload has 0 replicas: scale it up to resume")
-_FREE = ScalingVerdict(False, "DesiredWithinRange", "the desired number is within the acceptable range")
+_UNLIMITED = ScalingVerdict(False, "DesiredWithinRange", "the desired number is within the acceptable range")
 _TOO_FEW = ScalingVerdict(True, "TooFewReplicas", "the desired number is below minReplicas")
 _TOO_MANY = ScalingVerdict(True, "TooManyReplicas", "the desired number is above maxReplicas")
 _UP_LIMIT = ScalingVerdict(True, "ScaleUpLimit", "the desired number rises faster than behavior.scaleUp allows")
@@ -73,37 +75,41 @@ def decide(spec: Obj, workload: ScaledWorkload, history: ScalingHistory, now_s: 
     workload shrinks only after a whole window of figures.
     """
     replicas, behavior = workload.replicas, spec.get("behavior", {})
-    held = ScalingDecision(replicas=replicas, verdicts={ABLE: FOUND}, history=history.with_asked(replicas, now_s))
+    unchanged = ScalingDecision(replicas=replicas, verdicts={ABLE: FOUND}, history=history.with_asked(replicas, now_s))
     if replicas == 0:
-        return replace(held, verdicts={ABLE: FOUND, ACTIVE: _PAUSED}, history=ScalingHistory())
+        return replace(unchanged, verdicts={ABLE: FOUND, ACTIVE: _PAUSED}, history=ScalingHistory())
     if replicas < spec.get("minReplicas", 1):
-        return replace(held, replicas=spec.get("minReplicas", 1), cause="the number was below minReplicas")
+        return replace(unchanged, replicas=spec.get("minReplicas", 1), cause="the number was below minReplicas")
     if replicas > spec["maxReplicas"]:
-        return replace(held, replicas=spec["maxReplicas"], cause="the number was above maxReplicas")
+        return replace(unchanged, replicas=spec["maxReplicas"], cause="the number was above maxReplicas")
     proposals = [propose(metric, behavior, replicas, workload.requests, workload.loads) for metric in metrics_of(spec)]
-    held = replace(held, current_metrics=[one.current for one in proposals])
-    asked, metric = max(((one.replicas, one.words) for one in proposals if one.replicas is not None), default=(-1, ""))
-    failed = next((one for one in proposals if one.replicas is None), None)
+    unchanged = replace(unchanged, current_metrics=[proposal.current for proposal in proposals])
+    asked, metric = max(
+        ((proposal.replicas, proposal.words) for proposal in proposals if proposal.replicas is not None), default=(-1, "")
+    )
+    failed = next((proposal for proposal in proposals if proposal.replicas is None), None)
     if failed is not None and asked < replicas:
-        return replace(held, verdicts={ABLE: FOUND, ACTIVE: ScalingVerdict(False, f"FailedGet{failed.type}Metric", failed.words)})
-    history = history if history.asked else held.history
+        return replace(
+            unchanged, verdicts={ABLE: FOUND, ACTIVE: ScalingVerdict(False, f"FailedGet{failed.type}Metric", failed.words)}
+        )
+    history = history if history.asked else unchanged.history
     steady = stabilised(behavior, replicas, asked, history, now_s)
-    wanted, limited = _limited(spec, workload, steady, history, now_s)
+    wanted, limit_verdict = _apply_limits(spec, workload, steady, history, now_s)
     verdicts = {
-        ABLE: _READY if steady == asked else _LATER_UP if asked > replicas else _LATER_DOWN,
+        ABLE: _READY if steady == asked else _UP_STABILISED if asked > replicas else _DOWN_STABILISED,
         ACTIVE: ScalingVerdict(True, "ValidMetricFound", f"the number follows the use of {metric}"),
-        LIMITED: limited,
+        LIMITED: limit_verdict,
     }
     cause = f"{metric} above target" if wanted > replicas else "all metrics below target"
-    return replace(held, replicas=wanted, verdicts=verdicts, history=history.with_asked(asked, now_s), cause=cause)
+    return replace(unchanged, replicas=wanted, verdicts=verdicts, history=history.with_asked(asked, now_s), cause=cause)
 
 
-def _limited(
+def _apply_limits(
     spec: Obj, workload: ScaledWorkload, steady: int, history: ScalingHistory, now_s: float
 ) -> tuple[int, ScalingVerdict]:
-    """Returns the number, and the narrowest of the limits that keep it from ``steady``."""
+    """Returns the number nearest to ``steady`` that all limits allow, and the verdict of the narrowest limit."""
     replicas, behavior = workload.replicas, spec.get("behavior", {})
-    limits = [(steady, _FREE)]
+    limits = [(steady, _UNLIMITED)]
     if steady < replicas:
         limits.append((spec.get("minReplicas", 1), _TOO_FEW))
         limits.append((replicas - change_max(behavior, DOWN, replicas, history, now_s), _DOWN_LIMIT))

@@ -15,7 +15,7 @@ from veil.manifest.autoscalers import FIELDS, MEASURED, PARSERS, tolerance_milli
 from veil.types import Obj
 
 Requests = Mapping[str, Mapping[str, int]]
-"""What a node sets aside for each container, by container and resource."""
+"""Holds what a node reserves, by container and resource."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -27,7 +27,7 @@ class MetricProposal:
     """Names the metric, or says why it has no figures."""
     type: str
     current: Obj = field(default_factory=lambda: {"type": ""})
-    """Its entry in ``status.currentMetrics``."""
+    """This is the metric's entry in ``status.currentMetrics``."""
 
 
 def propose(metric: Obj, behavior: Obj, replicas: int, requests: Requests, loads: Sequence[ReplicaLoad]) -> MetricProposal:
@@ -37,7 +37,9 @@ def propose(metric: Obj, behavior: Obj, replicas: int, requests: Requests, loads
     if fault := _fault(kind, source, requests):
         return MetricProposal(replicas=None, type=kind, words=fault)
     resource, containers, target = source["name"], _containers(source, requests), source["target"]
-    running = [one.use.get(resource, {}) for one in loads if not one.is_pending and not (one.is_warming and resource == "cpu")]
+    running = [
+        load.use.get(resource, {}) for load in loads if not load.is_pending and not (load.is_warming and resource == "cpu")
+    ]
     used = [sum(use[name] for name in containers) for use in running if use.keys() >= set(containers)]
     if not used:
         return MetricProposal(replicas=None, type=kind, words=f"no ready replica has figures for {resource} yet")
@@ -50,12 +52,12 @@ def propose(metric: Obj, behavior: Obj, replicas: int, requests: Requests, loads
         current["averageUtilization"] = 100 * sum(used) // (request * len(used))
     else:
         wanted = full = Fraction(PARSERS[resource](target["averageValue"]))
-    shares = [one / wanted for one in used]
+    shares = [amount / wanted for amount in used]
     count = _count(replicas, shares, [full / wanted] * (len(running) - len(used)), len(loads) - len(running), behavior)
-    named = {name: source[name] for name in ("name", "container") if name in source}
-    words = f"{resource} of container {source['container']}" if "container" in source else resource
+    identity = {name: source[name] for name in ("name", "container") if name in source}
+    description = f"{resource} of container {source['container']}" if "container" in source else resource
     return MetricProposal(
-        replicas=count, type=kind, words=words, current={"type": kind, FIELDS[kind]: {**named, "current": current}}
+        replicas=count, type=kind, words=description, current={"type": kind, FIELDS[kind]: {**identity, "current": current}}
     )
 
 
@@ -64,7 +66,7 @@ def _containers(source: Obj, requests: Requests) -> list[str]:
 
 
 def _fault(kind: str, source: Obj, requests: Requests) -> str:
-    """Returns why the metric can have no figures however the replicas fare; empty if it can."""
+    """Returns why the metric can never have figures, whatever the replicas do; empty if it can have them."""
     if kind not in MEASURED:
         return f"Veil does not measure {kind} metrics: remove it, and use a Resource metric for cpu or memory"
     for name in _containers(source, requests):
@@ -76,7 +78,11 @@ def _fault(kind: str, source: Obj, requests: Requests) -> str:
 
 
 def _count(replicas: int, shares: list[Fraction], missing: list[Fraction], unready: int, behavior: Obj) -> int:
-    """``shares``: each known use as a share of its target. ``missing``: the same of the others, if they were fully used."""
+    """Returns how many replicas the metric asks for.
+
+    ``shares`` has each known use as a share of its target. ``missing`` has the same for the replicas without figures, as if they
+    were fully used.
+    """
     measured = sum(shares, Fraction()) / len(shares)
     assumed = [Fraction(0)] * (len(missing) + unready) if measured > 1 else missing if measured < 1 else []
     total = sum([*shares, *assumed], Fraction())

@@ -32,7 +32,7 @@ class ReplicaLoad:
     is_pending: bool = False
     """True if it is known not to run yet."""
     is_warming: bool = False
-    """True if its use of CPU is that of a start."""
+    """True if it is still starting, so its use of CPU does not count."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -47,39 +47,41 @@ class CpuCount:
 
 
 def counts_of(instances: Iterable[Obj], used: Mapping[str, InstanceUse], now_s: float) -> dict[str, CpuCount]:
-    """Returns what the next look compares with. It and ``used`` are by the Instances' names."""
+    """Returns the CPU times that the next look compares with. The result and ``used`` are keyed by the Instances' names."""
     return {
         name: CpuCount(
             at_s=now_s,
-            life=_life(one),
-            was_ready=observed_of(one).ready,
+            life=_life(instance),
+            was_ready=observed_of(instance).ready,
             cpu_ms={container.name: container.cpu_ms for container in used[name].containers},
         )
-        for one in instances
-        if (name := one["metadata"]["name"]) in used
+        for instance in instances
+        if (name := instance["metadata"]["name"]) in used
     }
 
 
 def loads_of(
     replicas: int, instances: Iterable[Obj], used: Mapping[str, InstanceUse], before: Mapping[str, CpuCount], now_s: float
 ) -> list[ReplicaLoad]:
-    """Returns the load of each Instance that lasts, and an unknown one for each of the ``replicas`` that has no Instance here."""
+    """Returns the load of each Instance that has not ended, and an unknown load for each replica without an Instance here."""
     lasting = _lasting(replicas, instances)
-    unheard = replicas - len({one["spec"]["replica"] for one in lasting})
-    loads = [_load(one, used.get(name := one["metadata"]["name"]), before.get(name), now_s) for one in lasting]
-    return loads + [ReplicaLoad()] * unheard
+    unknown_count = replicas - len({instance["spec"]["replica"] for instance in lasting})
+    loads = [_load(instance, used.get(name := instance["metadata"]["name"]), before.get(name), now_s) for instance in lasting]
+    return loads + [ReplicaLoad()] * unknown_count
 
 
 def waiting_of(replicas: int, instances: Iterable[Obj]) -> int:
-    """Returns how many of the ``replicas`` have a node for none of their templates."""
-    return replicas - len({one["spec"]["replica"] for one in _lasting(replicas, instances) if observed_of(one).node})
+    """Returns how many of the ``replicas`` have no Instance on a node, of any template."""
+    return replicas - len(
+        {instance["spec"]["replica"] for instance in _lasting(replicas, instances) if observed_of(instance).node}
+    )
 
 
 def _lasting(replicas: int, instances: Iterable[Obj]) -> list[Obj]:
     ended = (TERMINATING, "Failed", "Succeeded")
-    lasting = [one for one in instances if observed_of(one).phase not in ended]
-    numbers = counted(replicas, (one["spec"]["replica"] for one in lasting))
-    return [one for one in lasting if one["spec"]["replica"] in numbers]
+    lasting = [instance for instance in instances if observed_of(instance).phase not in ended]
+    numbers = counted(replicas, (instance["spec"]["replica"] for instance in lasting))
+    return [instance for instance in lasting if instance["spec"]["replica"] in numbers]
 
 
 def _life(instance: Obj) -> tuple[object, ...]:
@@ -94,12 +96,12 @@ def _load(instance: Obj, use: InstanceUse | None, before: CpuCount | None, now_s
     if before is not None and (before.life != _life(instance) or before.at_s >= now_s):
         before = None
     cpu, memory = {}, {}
-    for one in use.containers if use else ():
-        memory[one.name] = one.memory_bytes
-        if not one.cpu_ms:  # a Kubernetes cluster reports an average, and no CPU time
-            cpu[one.name] = one.cpu_milli
-        elif before is not None and 0 <= (earlier_ms := before.cpu_ms.get(one.name, -1)) <= one.cpu_ms:
-            cpu[one.name] = round((one.cpu_ms - earlier_ms) / (now_s - before.at_s))
+    for container in use.containers if use else ():
+        memory[container.name] = container.memory_bytes
+        if not container.cpu_ms:  # a Kubernetes cluster reports an average, and no CPU time
+            cpu[container.name] = container.cpu_milli
+        elif before is not None and 0 <= (earlier_ms := before.cpu_ms.get(container.name, -1)) <= container.cpu_ms:
+            cpu[container.name] = round((container.cpu_ms - earlier_ms) / (now_s - before.at_s))
     return ReplicaLoad(use={"cpu": cpu, "memory": memory}, is_warming=_is_warming(status, before, now_s))
 
 
@@ -107,7 +109,9 @@ def _is_warming(status: Obj, before: CpuCount | None, now_s: float) -> bool:
     started_s = _seconds(status.get("startedAt"), now_s)
     if now_s < started_s + WARMING_S:
         return not status.get("ready") or (before is not None and not before.was_ready)
-    since = next((one.get("lastTransitionTime") for one in status.get("conditions", ()) if one["type"] == "Ready"), None)
+    since = next(
+        (condition.get("lastTransitionTime") for condition in status.get("conditions", ()) if condition["type"] == "Ready"), None
+    )
     return not status.get("ready") and _seconds(since, started_s) < started_s + FIRST_READINESS_S
 
 

@@ -21,24 +21,28 @@ def not_rescaled(error: VeilError) -> ScalingVerdict:
 
 
 def status_of(autoscaler: Obj, verdicts: Mapping[str, ScalingVerdict], fields: Obj, now_s: float) -> Obj:
-    """Returns the status with these conditions and ``fields``. Of the one before only times remain: old figures would mislead."""
+    """Returns the status with these conditions and ``fields``.
+
+    It keeps only the times of the previous one: old figures would mislead.
+    """
     before, now = autoscaler.get("status") or {}, rfc3339(now_s)
-    known = conditions_of(autoscaler)
+    old_conditions = conditions_of(autoscaler)
     conditions = [
-        new_condition(kind, one.holds, one.reason, one.message, before=known, now=now) for kind, one in verdicts.items()
+        new_condition(kind, verdict.holds, verdict.reason, verdict.message, before=old_conditions, now=now)
+        for kind, verdict in verdicts.items()
     ]
     kept = {"lastScaleTime": before["lastScaleTime"]} if "lastScaleTime" in before else {}
     return {"observedGeneration": autoscaler["metadata"].get("generation", 0), **kept, **fields, "conditions": conditions}
 
 
 def news(before: Obj, after: Obj) -> Iterator[tuple[str, str, bool]]:
-    """Yields reason and message of each Event between two statuses, and whether it is usual."""
-    known = {(one.get("reason"), one.get("message")) for one in before.get("conditions", ())}
-    for one in after.get("conditions", ()):
-        reason, message = one.get("reason", ""), one.get("message", "")
+    """Yields reason and message of each Event between two statuses, and whether it is normal or a warning (True for normal)."""
+    known = {(old_condition.get("reason"), old_condition.get("message")) for old_condition in before.get("conditions", ())}
+    for condition in after.get("conditions", ()):
+        reason, message = condition.get("reason", ""), condition.get("message", "")
         if (reason, message) in known:
             continue
         if reason == RESCALED:
             yield "SuccessfulRescale", message, True
-        elif one["type"] in (ABLE, ACTIVE) and one["status"] == "False":
+        elif condition["type"] in (ABLE, ACTIVE) and condition["status"] == "False":
             yield reason, message, False

@@ -27,26 +27,26 @@ class ScaleTarget(NamedTuple):
 def target_of(autoscaler: Obj, others: Sequence[Obj], workload: Obj | None) -> ScaleTarget | dict[str, ScalingVerdict]:
     """Returns the target, or the conditions that say why there is none.
 
-    ``others``: all autoscalers of the namespace. ``workload``: the one whose name ``autoscaler`` has.
+    ``others`` are all autoscalers of the namespace. ``workload`` is the one that ``autoscaler`` names, if it exists.
     """
     if "spec" in withheld_from(autoscaler):
         return {ABLE: _SEALED}
     if not _is_valid(autoscaler):
         return {ABLE: _INVALID}
     reference = autoscaler["spec"]["scaleTargetRef"]
-    named = f"{reference['kind']} {reference['name']}"
+    target_name = f"{reference['kind']} {reference['name']}"
     if workload is None:
-        return _missing(f"there is no {named}: apply it, or correct scaleTargetRef")
+        return _missing(f"there is no {target_name}: apply it, or correct scaleTargetRef")
     if withheld_from(workload):
-        return _missing(f"the acting home node cannot read {named}: apply its manifest again through that node")
+        return _missing(f"the acting home node cannot read {target_name}: apply its manifest again through that node")
     try:
         is_scaled, requests = scales(autoscaler, workload), _requests(workload["spec"]["template"])
     except (AttributeError, InvalidInput, KeyError, TypeError):  # a writer can seal any template
-        return _missing(f"the template of {named} is not valid: apply it again")
+        return _missing(f"the template of {target_name} is not valid: apply it again")
     if not is_scaled:
         return _missing(f"{reference['name']} is no {reference['kind']} with a free number of replicas: correct scaleTargetRef")
     if len(names := scaling(others, workload)) > 1:
-        message = f"several autoscalers scale {named}: delete all but one of {', '.join(names[:5])}"
+        message = f"several autoscalers scale {target_name}: delete all but one of {', '.join(names[:5])}"
         return {ABLE: FOUND, ACTIVE: ScalingVerdict(False, "AmbiguousSelector", message)}
     return ScaleTarget(workload, requests)
 
@@ -56,7 +56,7 @@ def _missing(message: str) -> dict[str, ScalingVerdict]:
 
 
 def _is_valid(autoscaler: Obj) -> bool:
-    """A writer can seal any spec, and a later release may know more fields."""
+    """True if the spec passes this release's validation. A writer can seal any spec, and a later release may know more fields."""
     plain = {name: autoscaler[name] for name in ("apiVersion", "kind", "spec")}
     try:
         checked = validate_object({**plain, "metadata": {"name": autoscaler["metadata"]["name"]}}, kinds=(KIND,))
@@ -66,5 +66,8 @@ def _is_valid(autoscaler: Obj) -> bool:
 
 
 def _requests(template: Obj) -> Requests:
-    reserved = {one["name"]: asked(one.get("resources", {})) for one in lasting(template)}
-    return {name: {resource: parse(of.get(resource, 0)) for resource, parse in PARSERS.items()} for name, of in reserved.items()}
+    reserved = {container["name"]: asked(container.get("resources", {})) for container in lasting(template)}
+    return {
+        name: {resource: parse(figures.get(resource, 0)) for resource, parse in PARSERS.items()}
+        for name, figures in reserved.items()
+    }
