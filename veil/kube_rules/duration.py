@@ -10,12 +10,15 @@ _SECONDS = {"d": 86400.0, "h": 3600.0, "m": 60.0, "s": 1.0, "": 1.0, "ms": 1e-3,
 _PIECE = re.compile(r"([0-9]+(?:\.[0-9]+)?)([^0-9.]*)")
 _GO_PIECE = re.compile(r"([0-9]+\.?[0-9]*|\.[0-9]+)([^0-9.]*)")
 UNITS = ("h", "m", "s", "ms")
-"""Manifests have these. Options and compose files have more."""
+"""Manifests allow these units. Command-line options and compose files allow more."""
 DURATION_MAX_CHARS = 32
 
 
 def parse_duration(text: str | float, *, units: tuple[str, ...] = UNITS) -> float:
-    """Returns the seconds of a duration in a manifest, where Flux and nodes before 0.9.0 read no more. Raises InvalidInput."""
+    """Returns the seconds of a duration in a manifest. Raises InvalidInput.
+
+    It accepts less than :func:`parse_go_duration`, because Flux and nodes before 0.9.0 read no more.
+    """
     if (seconds := _seconds(text, _PIECE, units)) is None:
         raise _no_duration(text, units)
     return seconds
@@ -38,5 +41,5 @@ def _seconds(text: str | float, piece: re.Pattern[str], units: tuple[str, ...]) 
 
 
 def _no_duration(text: str | float, units: tuple[str, ...]) -> InvalidInput:
-    shown = json.dumps(text, ensure_ascii=False)[:DURATION_MAX_CHARS]
-    return InvalidInput(f"{shown} is not a duration: its units are {', '.join(units)}, for example 30s, 1m or 1h30m")
+    quoted = json.dumps(text, ensure_ascii=False)[:DURATION_MAX_CHARS]
+    return InvalidInput(f"{quoted} is not a duration: its units are {', '.join(units)}, for example 30s, 1m or 1h30m")

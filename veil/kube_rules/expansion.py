@@ -1,6 +1,6 @@
 """Replaces ``$(NAME)`` in commands, arguments and variables. Pure.
 
-A kubelet makes one sign of every ``$$``. Without ``as_kubelet`` that happens only before a reference, which templates without
+A kubelet turns every ``$$`` into one ``$``. Without ``as_kubelet`` that happens only before a reference, which templates without
 ``podRules`` rely on.
 """
 
@@ -11,11 +11,13 @@ from collections.abc import Iterable, Mapping
 from veil.errors import LimitExceeded
 
 REPLACED_MAX_CHARS = 2 << 20
-"""How much the references of a container's variables, or of its arguments, may stand for together. Linux starts no program that
-has more, and forty variables that each name the last one twice would fill any memory."""
+"""How much the references of a container's variables, or of its arguments, may stand for together.
+
+Linux starts no program that has more, and forty variables that each name the last one twice would fill any memory.
+"""
 
 _REFERENCE = re.compile(r"(\$?)\$\(([^)]*)(\)?)")
-"""It also matches what is never closed, or each ``$(`` of that would be read to the end."""
+"""Also matches a ``$(`` that is never closed. Otherwise the search would scan to the end of the text for each of them."""
 _REFERENCE_OR_ESCAPE = re.compile(r"\$\$|\$\(([^)]*)(\)?)")
 _BEFORE_SIGN = re.compile(r"\$(?=[$(])")
 
@@ -58,7 +60,7 @@ def referenced(text: str) -> list[str]:
 
 
 def expanded(text: str, variables: Mapping[str, str], *, as_kubelet: bool = False) -> str:
-    """Returns ``text`` with the values of ``variables``. What names none of them stays. Raises LimitExceeded."""
+    """Returns ``text`` with the values of ``variables``. A reference to an unknown name stays. Raises LimitExceeded."""
     return expanded_words([text], variables, as_kubelet=as_kubelet)[0]
 
 
@@ -69,10 +71,10 @@ def expanded_words(words: Iterable[str], variables: Mapping[str, str], *, as_kub
 
 
 def literal(text: str, *, as_kubelet: bool = False) -> str:
-    """Returns what :func:`expanded` makes into ``text`` again."""
+    """Escapes ``text``, so that :func:`expanded` turns the result into ``text`` again."""
     if as_kubelet:
         return _BEFORE_SIGN.sub("$$", text)
-    return _REFERENCE.sub(lambda found: f"${found[0]}" if found[3] else found[0], text)
+    return _REFERENCE.sub(lambda match: f"${match[0]}" if match[3] else match[0], text)
 
 
 def has_two_meanings(text: str) -> bool:

@@ -1,7 +1,7 @@
 """Names the fields of an object as server-side apply does, and reads, sets and removes them by those names. Pure.
 
-Maps are granular, and so are lists whose items have a key, such as containers and their variables, and finalizers. Every
-other list is one field.
+A map is *granular*: each of its entries is a field of its own. So are lists whose items have a key, such as containers and their
+variables, and finalizers. Every other list is one field.
 """
 
 from collections.abc import Container
@@ -16,34 +16,34 @@ from veil.types import Obj
 FIELD_DEPTH_MAX = 64
 
 Path = tuple[str, ...]
-"""Names of fields, and of lists' items what :func:`item_key` gives."""
+"""A path has the names of fields and, for the items of lists, the keys that :func:`item_key` gives."""
 
 ITEM = _KEYED, _VALUE = ("k:{", 'v:"')
 """The name of an item begins with one of these."""
 
-_SERVERS = ("name", "generateName", "namespace", "selfLink", "uid", "resourceVersion", "generation", "creationTimestamp")
-_UNOWNED = (*_SERVERS, "deletionTimestamp", "deletionGracePeriodSeconds", "managedFields")
+_SET_BY_SERVER = ("name", "generateName", "namespace", "selfLink", "uid", "resourceVersion", "generation", "creationTimestamp")
+_UNOWNED = (*_SET_BY_SERVER, "deletionTimestamp", "deletionGracePeriodSeconds", "managedFields")
 """No manager owns these parts of metadata. A misspelt part is a field, so that validation gets to see it."""
 
 
 def fields_of(obj: Obj) -> dict[Path, Any]:
-    """The leaves of what was applied, without what is the server's."""
-    found: dict[Path, Any] = {}
+    """Returns the leaf fields of an applied object by their paths, without those that the server sets."""
+    fields: dict[Path, Any] = {}
     for key, value in obj.items():
         if key == "metadata":
             for part in value:
                 if value[part] and part not in _UNOWNED:
-                    _leaves(value[part], ("metadata", part), found)
+                    _leaves(value[part], ("metadata", part), fields)
         elif key not in ("apiVersion", "kind", "status", *empty_parts(obj)):
-            _leaves(value, (key,), found)
-    return found
+            _leaves(value, (key,), fields)
+    return fields
 
 
 def leaves(value: Any, path: Path) -> dict[Path, Any]:
     """Returns the fields in the part of an object that is at ``path``."""
-    found: dict[Path, Any] = {}
-    _leaves(value, path, found)
-    return found
+    fields: dict[Path, Any] = {}
+    _leaves(value, path, fields)
+    return fields
 
 
 def is_granular(path: Path, value: Any) -> bool:
@@ -66,31 +66,31 @@ def path_text(path: Path) -> str:
 
 
 def empty_parts(obj: Obj) -> list[str]:
-    """The parts of an object that say nothing, and belong to nobody: kubectl also applies an annotation alone."""
+    """Returns the empty top-level parts of an object. No manager owns them: kubectl also applies an annotation alone."""
     return [key for key, value in obj.items() if value == {}]
 
 
-def _leaves(value: Any, path: Path, found: dict[Path, Any]) -> None:
+def _leaves(value: Any, path: Path, fields: dict[Path, Any]) -> None:
     if len(path) > FIELD_DEPTH_MAX:
         raise ManifestInvalid([FieldError("", f"nested deeper than FIELD_DEPTH_MAX={FIELD_DEPTH_MAX}")])
     if isinstance(value, list) and (keys := _keys(path[-1], value)):
         for key, item in zip(keys, value, strict=True):
-            _leaves(item, (*path, key), found)
+            _leaves(item, (*path, key), fields)
     elif isinstance(value, dict) and value:
-        for key, sub in value.items():
-            _leaves(sub, (*path, key), found)
+        for key, child in value.items():
+            _leaves(child, (*path, key), fields)
     else:
-        found[path] = value
+        fields[path] = value
 
 
 def _keys(field: str, items: list[Any]) -> list[str]:
-    """Those of a list's items; none where it is one field."""
+    """Returns the keys of a list's items; none if the list counts as one field."""
     keys = [item_key(field, item) for item in items]
     return keys if all(keys) and len(set(keys)) == len(keys) else []
 
 
 def item_key(field: str, item: Any) -> str:
-    """By which an item is known, as managedFields has it; empty for one without."""
+    """Returns the key that identifies an item in managedFields; empty if it has none."""
     if field in SETS and isinstance(item, str):
         return "v:" + msgspec.json.encode(item).decode()
     fields = identifying_fields(field, item) if isinstance(item, dict) else {}
@@ -108,7 +108,7 @@ def value_at(obj: Any, path: Path) -> Any:
 
 
 def set_field(obj: Any, path: Path, value: Any) -> None:
-    """Make what is missing on the way, in place of what has another form."""
+    """Sets the field at ``path``. It creates the missing maps and lists on the way, and replaces those of the wrong type."""
     for before, part, after in zip(("", *path), path, (*path[1:], ""), strict=False):
         if part.startswith(ITEM):
             item = _item(obj, before, part)
@@ -119,9 +119,9 @@ def set_field(obj: Any, path: Path, value: Any) -> None:
         elif not after:
             obj[part] = value
         else:
-            form = list if after.startswith(ITEM) else dict
-            if not isinstance(obj.get(part), form):
-                obj[part] = form()
+            container_type = list if after.startswith(ITEM) else dict
+            if not isinstance(obj.get(part), container_type):
+                obj[part] = container_type()
             obj = obj[part]
 
 

@@ -26,13 +26,13 @@ _STEP = re.compile(
     re.VERBOSE,
 )
 _ESCAPED_BY_GO = re.compile("[<>&\u2028\u2029]")
-_COMPARED: dict[str, Callable[[Any, Any], bool]] = {
-    "==": lambda one, other: one == other,
-    "!=": lambda one, other: one != other,
-    "<": lambda one, other: one < other,
-    "<=": lambda one, other: one <= other,
-    ">": lambda one, other: one > other,
-    ">=": lambda one, other: one >= other,
+_COMPARISONS: dict[str, Callable[[Any, Any], bool]] = {
+    "==": lambda left, right: left == right,
+    "!=": lambda left, right: left != right,
+    "<": lambda left, right: left < right,
+    "<=": lambda left, right: left <= right,
+    ">": lambda left, right: left > right,
+    ">=": lambda left, right: left >= right,
 }
 
 Step = re.Match[str]
@@ -42,23 +42,23 @@ def rendered(template: str, value: Any) -> str:
     """Returns ``value`` as ``template`` says; a path alone needs no braces. Raises InvalidInput."""
     if "{" not in template:
         template = f"{{{template if template.startswith(('.', '[', '$')) else f'.{template}'}}}"
-    found: list[str] = []
-    _render(_parts(template), value, value, found)
-    return "".join(found)
+    pieces: list[str] = []
+    _render(_parts(template), value, value, pieces)
+    return "".join(pieces)
 
 
 def values(path: str, value: Any) -> list[Any]:
     """Returns everything that ``path`` leads to; nothing where a field is not there. Raises InvalidInput."""
-    found = [value]
+    matches = [value]
     for step in _steps(path):
         if step["deep"]:
-            found = [part for above in found for part in _everything(above) if _items(part)]
+            matches = [part for above in matches for part in _descendants(above) if _items(part)]
         elif step["members"]:
             members = _MEMBER.findall(step["members"])
-            found = [below for member in members for above in found for below in _member(member, above)]
+            matches = [below for member in members for above in matches for below in _member(member, above)]
         else:
-            found = [below for above in found for below in _below(step, above)]
-    return found
+            matches = [below for above in matches for below in _below(step, above)]
+    return matches
 
 
 def _parts(template: str) -> list[tuple[str, str]]:
@@ -73,24 +73,24 @@ def _parts(template: str) -> list[tuple[str, str]]:
     return [*parts, ("text", rest)] if rest else parts
 
 
-def _render(parts: Sequence[tuple[str, str]], value: Any, root: Any, found: list[str]) -> None:
+def _render(parts: Sequence[tuple[str, str]], value: Any, root: Any, pieces: list[str]) -> None:
     at = 0
     while at < len(parts):
         kind, text = parts[at]
         at += 1
         if kind == "text":
-            found.append(text)
+            pieces.append(text)
         elif text[:1] in ('"', "'"):
-            found.append(_unquoted(text))
+            pieces.append(_unquoted(text))
         elif text.startswith("range"):
             end = _end(parts, at)
             for item in values(text.removeprefix("range").strip(), value):
-                _render(parts[at:end], item, root, found)
+                _render(parts[at:end], item, root, pieces)
             at = end + 1
         elif text == "end":
             raise InvalidInput("the template has an {end} without its {range}")
         else:
-            found.append(" ".join(_shown(one) for one in values(text, root if text.startswith("$") else value)))
+            pieces.append(" ".join(_shown(result) for result in values(text, root if text.startswith("$") else value)))
 
 
 def _end(parts: Sequence[tuple[str, str]], at: int) -> int:
@@ -141,7 +141,7 @@ def _matches(step: Step, item: Any) -> bool:
     if step["how"] is None or not left:
         return bool(left)
     try:
-        return any(_COMPARED[step["how"]](left[0], right) for right in _operand(step["right"], item)[:1])
+        return any(_COMPARISONS[step["how"]](left[0], right) for right in _operand(step["right"], item)[:1])
     except TypeError:
         return False
 
@@ -162,15 +162,15 @@ def _items(value: Any) -> list[Any]:
     return list(value.values()) if isinstance(value, dict) else value if isinstance(value, list) else []
 
 
-def _everything(value: Any) -> Iterator[Any]:
+def _descendants(value: Any) -> Iterator[Any]:
     yield value
     for item in _items(value):
-        yield from _everything(item)
+        yield from _descendants(item)
 
 
 def _unquoted(text: str) -> str:
     inner = text[1:-1]
-    return re.sub(r"\\(.)", lambda found: {"n": "\n", "t": "\t", "r": "\r"}.get(found[1], found[1]), inner)
+    return re.sub(r"\\(.)", lambda escape: {"n": "\n", "t": "\t", "r": "\r"}.get(escape[1], escape[1]), inner)
 
 
 def _shown(value: Any) -> str:

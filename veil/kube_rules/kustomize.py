@@ -10,10 +10,10 @@ from veil.errors import InvalidInput
 from veil.kube_rules.merge_keys import MERGE_KEYS, identifying_fields
 
 Place = tuple[str | int, ...]
-"""The names and indices that lead to a part of a patch."""
+"""Holds the names and indices that lead to a part of a patch."""
 
 DELETED = object()
-"""A patch makes this of something that it deletes."""
+""":func:`merged` returns this for a value that the patch deletes."""
 
 _REPLACED = ("schedulingGates", "resourceClaims", "conditions", "ownerReferences")
 """kustomize merges these lists. Veil replaces them, so that a folder gives the same objects in every release."""
@@ -58,14 +58,14 @@ def merged(old: Any, patch: Any, place: Place = ()) -> Any:
 def _merged_items(old: list[Any], patch: list[Any], place: Place) -> list[Any]:
     if {"$patch": "replace"} in patch:
         old, patch = [], [item for item in patch if item != {"$patch": "replace"}]
-    left = {identity(place, item) or index: item for index, item in enumerate(old)}
-    named = []
+    unpatched = {identity(place, item) or index: item for index, item in enumerate(old)}
+    patched = []
     for index, item in enumerate(patch):
-        own = identity(place, item)
-        if own is None:
+        item_identity = identity(place, item)
+        if item_identity is None:
             raise PatchInvalid((*place, index), f"{_key_at(place)} is missing: a merge patch needs it to find the item")
-        named.append(merged(left.pop(own, None), item, (*place, index)))
-    return [item for item in (*named, *left.values()) if item is not DELETED]
+        patched.append(merged(unpatched.pop(item_identity, None), item, (*place, index)))
+    return [item for item in (*patched, *unpatched.values()) if item is not DELETED]
 
 
 def _key_at(place: Place) -> str:

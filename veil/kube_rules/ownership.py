@@ -64,8 +64,8 @@ def apply(
 ) -> Obj:
     """Returns the object after ``manager`` applied ``applied``: its fields set, and those that it has dropped removed.
 
-    ``earlier`` stands in place of :func:`applied_by`. An entry that it ``overrules`` has no conflicts, and also loses its fields
-    to an empty map or list. Raises FieldConflicts unless ``force``, which takes those fields over.
+    ``earlier`` replaces the result of :func:`applied_by`. An entry for which ``overrules`` is true causes no conflicts, and also
+    loses its fields to an empty map or list. Raises FieldConflicts unless ``force``, which takes those fields over.
     """
     own, mine = (manager, APPLY), fields_of(applied)
     theirs = [(entry, set(_paths(entry["fieldsV1"]))) for entry in _entries(live) if owner_of(entry) != own]
@@ -83,34 +83,34 @@ def apply(
     dropped = (applied_by(live, manager) if earlier is None else earlier) - mine.keys()
     _write(new, mine, dropped, theirs)
     _order(new, live, mine)
-    left = {}
+    entries = {}
     for entry, paths in theirs:
         if kept := {path for path in paths if value_at(new, path) is not None or value_at(live, path) is None}:
-            left[owner_of(entry)] = {**entry, "fieldsV1": _tree(kept)}
-    left[own] = _entry(_entries(live), manager, applied, mine, now)
-    new["metadata"]["managedFields"] = [left[name] for name in sorted(left)]
+            entries[owner_of(entry)] = {**entry, "fieldsV1": _tree(kept)}
+    entries[own] = _entry(_entries(live), manager, applied, mine, now)
+    new["metadata"]["managedFields"] = [entries[name] for name in sorted(entries)]
     return new
 
 
 def noted(live: Obj, new: Obj, *, manager: str, now: str) -> list[Obj]:
-    """Returns the managedFields of ``new``, by which ``manager`` replaces ``live`` otherwise than by an apply."""
-    left: list[Obj] = []
-    taken: set[Path] = set()
+    """Returns the managedFields of ``new``, after ``manager`` has replaced ``live`` with it by an update, not an apply."""
+    entries: list[Obj] = []
+    owned: set[Path] = set()
     for entry in _entries(live):
         paths = set(_paths(entry["fieldsV1"]))
         changed = {path for path in paths if _is_change(path, value_at(live, path), value_at(new, path))}
-        taken |= {path for path in changed if value_at(new, path) is not None}
+        owned |= {path for path in changed if value_at(new, path) is not None}
         if owner_of(entry) == (manager, UPDATE):
-            taken |= paths - changed
+            owned |= paths - changed
         elif paths - changed:
-            left.append({**entry, "fieldsV1": _tree(paths - changed)} if changed else entry)
-    if taken:
-        left.append(_made(manager, UPDATE, live.get("apiVersion", ""), now, _tree(taken)))
-    return left
+            entries.append({**entry, "fieldsV1": _tree(paths - changed)} if changed else entry)
+    if owned:
+        entries.append(_made(manager, UPDATE, live.get("apiVersion", ""), now, _tree(owned)))
+    return entries
 
 
 def _is_change(path: Path, before: Any, after: Any) -> bool:
-    """The owner of an empty map or list does not own what others put there."""
+    """True if the field's own value differs. The owner of an empty map or list does not own what others put there."""
     return before != after and not (is_granular(path, before) and is_granular(path, after))
 
 
@@ -131,7 +131,7 @@ def _write(obj: Obj, mine: Mapping[Path, Any], dropped: set[Path], theirs: list[
     shared = {above for path in kept for above in _above(path)}
     held = {path[:-1] for path in (*kept, *mine) if is_key(path)}
     for path in dropped - kept:
-        if is_key(path) and path[:-1] not in held:  # an item goes with what edits have changed in it
+        if is_key(path) and path[:-1] not in held:  # remove the whole item, even the fields that updates have changed
             remove_field(obj, path[:-1])
         else:
             for leaf in leaves(value_at(obj, path), path).keys() - kept if path in shared else [path]:
@@ -163,7 +163,7 @@ def _order(obj: Obj, live: Obj | None, mine: Iterable[Path]) -> None:
 
 
 def _interleaved(stored: Mapping[str, None], applied: Mapping[str, None]) -> list[str]:
-    """Source: `visitListItems` in sigs.k8s.io/structured-merge-diff/typed/merge.go."""
+    """Returns the merged order of a list's keys. Source: `visitListItems` in sigs.k8s.io/structured-merge-diff/typed/merge.go."""
     order: list[str] = []
     waiting, in_both = deque(applied), deque(key for key in applied if key in stored)
     for key in stored:
@@ -217,5 +217,5 @@ def _paths(tree: Any, path: Path = ()) -> Iterable[Path]:
     if not isinstance(tree, dict) or not tree or len(path) > FIELD_DEPTH_MAX:
         yield path
         return
-    for key, sub in tree.items():
-        yield from _paths(sub, (*path, key.removeprefix("f:")))
+    for key, subtree in tree.items():
+        yield from _paths(subtree, (*path, key.removeprefix("f:")))

@@ -33,7 +33,7 @@ def merge(target: Any, patch: Any) -> Any:
 
 
 def _without_null_fields(value: Any) -> Any:
-    """Kubernetes also drops them from the items of a list, unless that replaces a map."""
+    """Drops the fields that are null. Kubernetes also drops them from the items of a list, unless that replaces a map."""
     if isinstance(value, list):
         return [_without_null_fields(item) for item in value]
     return merge({}, value) if isinstance(value, dict) else value

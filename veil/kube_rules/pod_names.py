@@ -25,7 +25,7 @@ ALIASES_HEAD = "\n# Entries added by HostAliases.\n"
 
 
 class PodNames(NamedTuple):
-    """Holds what a Pod calls itself."""
+    """Holds the names by which a Pod knows itself."""
 
     hostname: str
     subdomain: str

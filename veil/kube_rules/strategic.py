@@ -59,17 +59,17 @@ def _list(field: str, target: Any, change: list[Any], order: Any) -> list[Any]:
     before = target if isinstance(target, list) else []
     if field in SETS:
         merged = list({_key(field, item): item for item in (*before, *change)}.values())
-        kept, named = before, change
+        kept, patch_items = before, change
     elif field in MERGE_KEYS and all(isinstance(item, dict) for item in (*before, *change)):
-        named = [item for item in change if item.get(_DIRECTIVE) not in ("delete", "replace")]
+        patch_items = [item for item in change if item.get(_DIRECTIVE) not in ("delete", "replace")]
         if target is None or any(item.get(_DIRECTIVE) == "replace" for item in change):
-            return [_map({}, item) for item in named]  # two items may share a key, as a port for TCP and UDP
+            return [_map({}, item) for item in patch_items]  # two items may share a key, as a port for TCP and UDP
         deleted = {_key(field, item) for item in change if item.get(_DIRECTIVE) == "delete"}
         kept = [item for item in before if _key(field, item) not in deleted]
-        merged = _merged_items(field, kept, named)
+        merged = _merged_items(field, kept, patch_items)
     else:
         return copy.deepcopy(change)
-    result = _in_order(field, merged, named, kept)
+    result = _in_order(field, merged, patch_items, kept)
     if order is None:
         return result
     # Kubernetes merges in place, so for each deleted item a new one counts as stored, at the end of the list.
