@@ -19,24 +19,25 @@ class Access:
     def __init__(self, projection: Projection) -> None:
         self._projection = projection
         self._viewers: dict[tuple[Address, NamespaceId], bool] = {}
-        """What was found since the registry has changed last: it is asked for every object that is shown."""
+        """Caches :meth:`may_view` until the registry changes: it is called for every object that is shown."""
         projection.subscribe(self._viewers.clear)
 
     def homes(self, namespace: NamespaceId) -> tuple[PeerId, ...]:
-        """Its home nodes; none while the registry names none."""
+        """Returns the namespace's home nodes; none while the registry names none."""
         return self._projection.namespace(namespace).homes
 
     # nodes
 
     def is_member(self, peer: PeerId) -> bool:
-        """Whether the registry has ``peer`` as a member."""
+        """True if the registry has ``peer`` as a member."""
         node = self._projection.node(peer)
         return node is not None and node.is_member
 
     def common_account(self, account: Address) -> Address:
         """Returns the account that stands for all which share the rights of ``account``.
 
-        Only a founded cluster gives an organisation's accounts common rights. Elsewhere it includes a node's buyer.
+        Only a founded cluster gives an organisation's accounts common rights. Elsewhere an organisation also includes the buyer
+        of one of its nodes.
         """
         return account if self._projection.council() is None else self._projection.organisation_of(account)
 
@@ -51,26 +52,31 @@ class Access:
         return [other for other in self._projection.members() if other != peer and self.are_siblings(peer, other)]
 
     def parties(self, peer: PeerId, namespace: NamespaceId) -> frozenset[Party]:
-        """What ``peer`` is to the namespace, as far as the registry says. Only a member is more than a reader of the chain."""
+        """Returns what ``peer`` is to the namespace, as far as the registry says.
+
+        Only a member is more than a reader of the chain.
+        """
         node = self._projection.node(peer)
         if node is None or not node.is_member:
             return frozenset({Party.READER})
-        found = {Party.READER, Party.MEMBER}
+        parties = {Party.READER, Party.MEMBER}
         if peer in self.homes(namespace):
-            found.add(Party.HOME)
+            parties.add(Party.HOME)
         if node.confirmed_operator is not None and self.may_view(node.confirmed_operator, namespace):
-            found.add(Party.VIEWER)
-        return frozenset(found)
+            parties.add(Party.VIEWER)
+        return frozenset(parties)
 
     def told(self, request: str, peer: PeerId, namespace: NamespaceId, also: Collection[Party] = ()) -> frozenset[Content]:
-        """What the answer to a ``request`` about the namespace may tell ``peer``. ``also``: what the part that answers knows it
-        to be."""
+        """Returns the contents that the answer to a ``request`` about the namespace may reveal to ``peer``.
+
+        ``also`` has further parties that the caller knows ``peer`` to be. They count only for a member.
+        """
         parties = self.parties(peer, namespace)
         parties = parties.union(also) if Party.MEMBER in parties else parties
         return frozenset(content for content in REQUESTS[request] if reads(parties, content))
 
     def check(self, request: str, peer: PeerId, namespace: NamespaceId) -> None:
-        """Raises Forbidden where it may tell nothing."""
+        """Raises Forbidden if ``peer`` may read nothing of the answer to ``request``."""
         if not self.told(request, peer, namespace):
             content = next(iter(REQUESTS[request]))
             readers = [party for party in Party if READERS[content][party] is Extent.ALL]
@@ -82,19 +88,19 @@ class Access:
         return peer in self.homes(namespace) or reads(self.parties(peer, namespace), Content.STATUSES)
 
     def is_own(self, peer: PeerId, namespace: NamespaceId) -> bool:
-        """Whether the namespace belongs to the operator of ``peer``."""
+        """True if the namespace belongs to the operator of ``peer``."""
         node = self._projection.node(peer)
         return node is not None and node.confirmed_operator in self.confirmed_owners(namespace)
 
     def writes(self, peer: PeerId, namespace: NamespaceId) -> bool:
-        """Whether the registry would accept a Workload in the namespace from the operator of ``peer``."""
+        """True if the registry would accept a Workload in the namespace from the operator of ``peer``."""
         node, space = self._projection.node(peer), self._projection.object(KINDS["Namespace"], namespace_object_id(namespace))
         if node is None or space is None or (account := node.confirmed_operator) is None:
             return False
         return account in self.owners(namespace) or Right.WRITE in Right(self._projection.rights(namespace, space.owner, account))
 
     def knows_names(self, peer: PeerId, namespace: NamespaceId) -> bool:
-        """Whether ``peer`` may have the key to the namespace's names: as a home node, or for an operator with any right there."""
+        """True if ``peer`` may have the key to the namespace's names: as a home node, or for an operator with any right there."""
         node, space = self._projection.node(peer), self._projection.object(KINDS["Namespace"], namespace_object_id(namespace))
         if node is None or space is None or not node.is_member:
             return False
@@ -105,14 +111,14 @@ class Access:
     # accounts
 
     def sees(self, account: Address, obj: Obj) -> bool:
-        """Whether ``account`` may read an object that this node stores."""
+        """True if ``account`` may read an object that this node stores."""
         metadata = metadata_of(obj)
         name = metadata["name"] if obj["kind"] == "Namespace" else metadata.get("namespace", "")
         is_viewer = bool(name) and self.may_view(account, namespace_id(name))
         return reads((Party.READER, Party.VIEWER) if is_viewer else (Party.READER,), content_of(obj))
 
     def may_view(self, account: Address, namespace: NamespaceId) -> bool:
-        """Whether ``account`` has the right to view the namespace, or owns it."""
+        """True if ``account`` has the right to view the namespace, or owns it."""
         if (account, namespace) not in self._viewers:
             self._viewers[account, namespace] = self._views(account, namespace)
         return self._viewers[account, namespace]
@@ -121,11 +127,11 @@ class Access:
         space = self._projection.object(KINDS["Namespace"], namespace_object_id(namespace))
         if space is None:
             return False
-        given = Right(self._projection.rights(namespace, space.owner, account))
-        return Right.VIEW in given or account in self.owners(namespace)
+        rights = Right(self._projection.rights(namespace, space.owner, account))
+        return Right.VIEW in rights or account in self.owners(namespace)
 
     def owners(self, namespace: NamespaceId) -> frozenset[Address]:
-        """Its owner: an account, or those that hold the role which owns it, and the address that stands for that role."""
+        """Returns the namespace's owner. If that is a role, the result has the role's address and all accounts that hold it."""
         space = self._projection.object(KINDS["Namespace"], namespace_object_id(namespace))
         if space is None:
             return frozenset()
@@ -133,5 +139,8 @@ class Access:
         return frozenset({space.owner, *(self._projection.roles().get(role, ()) if role else ())})
 
     def confirmed_owners(self, namespace: NamespaceId) -> frozenset[Address]:
-        """The accounts whose privileges its workloads have: its owners, unless it was pushed onto them."""
+        """Returns the accounts whose privileges its workloads have: its owners.
+
+        After a hand-over there are none, until the new owner accepts the namespace by setting its home nodes or its rights.
+        """
         return frozenset() if self._projection.namespace(namespace).awaits_owner else self.owners(namespace)

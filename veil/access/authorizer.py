@@ -17,9 +17,13 @@ from veil.manifest.schemas import ANCHORED_KINDS
 _HINT = "`veil auth can-i --list` shows what you may do; an administrator of your organisation can bind a role to you"
 
 _ONLY_VERBS = {"log": "get"} | dict.fromkeys(("attach", "eviction", "exec", "portforward", "restart", "uplink"), "create")
-"""Subresources that do the same by every HTTP method: a WebSocket opens a shell with a GET."""
+"""Maps each subresource that acts the same by every HTTP method to its one verb: a WebSocket opens a shell with a GET."""
 
-_FROM_GIT = [one.plural for one in RESOURCES if one.group == GROUP and one.namespaced and one.kind in ANCHORED_KINDS]
+_GITSOURCE_RESOURCES = [
+    resource.plural
+    for resource in RESOURCES
+    if resource.group == GROUP and resource.namespaced and resource.kind in ANCHORED_KINDS
+]
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,7 +37,7 @@ class RolesInEffect:
 
 
 class Authorizer:
-    """Answers by the roles ``in_effect`` now. ``registry_refusal`` says why the organisation may not do something, if so."""
+    """Answers by the roles ``in_effect`` now. ``registry_refusal`` returns why the organisation may not do an action, or ""."""
 
     def __init__(
         self, in_effect: Callable[[], RolesInEffect] = RolesInEffect, registry_refusal: Callable[[ApiAction], str] = lambda _: ""
@@ -45,13 +49,13 @@ class Authorizer:
         """Returns why ``user`` may not do ``action``; empty if a role allows it and the organisation has the right."""
         action = _as_served(action)
         rules = self.rules(user, action.namespace)
-        for needed in (action, *_done_for(action)):
+        for needed in (action, *_gitsource_actions(action)):
             if user is not None and not any(rule.allows(needed) for rule in rules):
                 return f'User "{user.name}" cannot {needed}' + ("" if needed is action else ", as a GitSource would")
         return self._registry_refusal(action)
 
     def allows(self, user: ApiUser | None, action: ApiAction) -> bool:
-        """True if the API lets the request through. The contract and other nodes judge those of the node's own token."""
+        """True if the API lets the request through. The contract and other nodes judge the requests of the node's own token."""
         return user is None or not self.refusal(user, action)
 
     def check(self, user: ApiUser | None, action: ApiAction) -> None:
@@ -68,10 +72,12 @@ class Authorizer:
         """Returns the rules that ``user`` has in ``namespace``, or at the cluster scope if that is empty."""
         if user is None:
             return list(EVERYTHING)
-        held = [(one.role, one.namespace) for one in self._in_effect().bindings if one.names(user)]
-        held += [(RoleKey("ClusterRole", "", one.role), one.namespace) for one in user.grants]
-        given = [rule for role, where in dict.fromkeys(held) if where in ("", namespace) for rule in self._rules_of(role) or ()]
-        return [*FOR_EVERY_USER, *(WITH_ANY_ROLE if held else ()), *given]
+        roles = [(binding.role, binding.namespace) for binding in self._in_effect().bindings if binding.names(user)]
+        roles += [(RoleKey("ClusterRole", "", grant.role), grant.namespace) for grant in user.grants]
+        granted = [
+            rule for role, where in dict.fromkeys(roles) if where in ("", namespace) for rule in self._rules_of(role) or ()
+        ]
+        return [*FOR_EVERY_USER, *(WITH_ANY_ROLE if roles else ()), *granted]
 
     def check_grant(self, user: ApiUser | None, grant: Grant) -> None:
         """Raises NotFound for an unknown role, and Forbidden unless ``user`` could give it by creating a binding."""
@@ -116,14 +122,18 @@ def _as_served(action: ApiAction) -> ApiAction:
     return replace(action, verb=_ONLY_VERBS.get(action.subresource, action.verb))
 
 
-def _done_for(action: ApiAction) -> list[ApiAction]:
+def _gitsource_actions(action: ApiAction) -> list[ApiAction]:
     """Returns what a GitSource does for its author with the node's own rights: it writes any kind, and its preview shows any."""
     if (action.group, action.resource) != (GROUP, "gitsources"):
         return []
     needed = (
         ["get"] if action.subresource else ["create", "update", "delete"] if action.verb in ("create", "update", "patch") else []
     )
-    return [ApiAction(verb=verb, group=GROUP, resource=one, namespace=action.namespace) for one in _FROM_GIT for verb in needed]
+    return [
+        ApiAction(verb=verb, group=GROUP, resource=plural, namespace=action.namespace)
+        for plural in _GITSOURCE_RESOURCES
+        for verb in needed
+    ]
 
 
 def _on_role(verb: str, role: RoleKey, namespace: str) -> ApiAction:

@@ -32,7 +32,7 @@ _APPLIED = {
     GROUP: "configmaps cronjobs gitsources horizontalpodautoscalers ingresses networkpolicies persistentvolumeclaims "
     "persistentvolumeclaims/copies poddisruptionbudgets services taskpools workloads workloads/scale",
 }
-_SHOWN = {
+_READ_ONLY = {
     "": "endpoints events namespaces pods/log",
     "apps": "controllerrevisions replicasets",
     "coordination.k8s.io": "leases",
@@ -48,7 +48,7 @@ _FOR_EDITORS = {
 _IN_CHARTS = {"": "endpoints events", "apps": "replicasets", "coordination.k8s.io": "leases", "events.k8s.io": "events"}
 """No user can write these here. The Roles of many charts name them, and an admin grants only what the admin has."""
 
-_VIEW = (*_rules(_READ, _APPLIED), *_rules(_READ, _SHOWN))
+_VIEW = (*_rules(_READ, _APPLIED), *_rules(_READ, _READ_ONLY))
 _EDIT = (*_VIEW, *_rules(_WRITE, _APPLIED), *_rules(f"{_READ} {_WRITE}", _FOR_EDITORS))
 _ADMIN = (*_EDIT, *_rules(f"{_READ} {_WRITE}", {RBAC_GROUP: "rolebindings roles", **_IN_CHARTS}))
 _NODE_OPERATOR = (
@@ -85,4 +85,4 @@ WITH_ANY_ROLE = (
     *_rules(_READ, {GROUP: "clusterpolicies clusterpolicies/scheduled keyepochs nodes overview placements"}),
     *_rules("create", {GROUP: "fits"}),  # its route asks for the right to create each workload in question
 )
-"""What a user with a role in any namespace may do: read what the chain publishes, which the `veil` commands explain with."""
+"""A user with a role in any namespace may read what the chain publishes. The `veil` commands need it for explanations."""

@@ -1,6 +1,6 @@
 """Writes the access log: a line of JSON for each action, in the form of Kubernetes' audit log, so that its tools read it.
 
-It has who asked, from where, for what, and how that ended. It never has what was said: no body, no command's words, no query.
+It has the user, the source address, the action and its outcome. It never has content: no body, no command's words, no query.
 """
 
 import itertools
@@ -21,10 +21,10 @@ from veil.types import Clock, rfc3339
 log = logging.getLogger(__name__)
 
 FILE_MAX_BYTES = 16 << 20
-"""Some 30,000 lines. A full file is put aside, and another one begun."""
+"""How large one file grows, which is some 30,000 lines. A full file is rotated."""
 
 FILES_KEPT = 8
-"""With the one that is written."""
+"""How many files are kept, including the current one."""
 
 REPEATED_S = 60.0
 """The same request again within this time is not noted: commands that wait ask once a second."""
@@ -32,11 +32,11 @@ REPEATED_S = 60.0
 ADDRESSES_MAX = 4096
 
 SOURCE_HEADER = "X-Forwarded-For"
-"""In which the console says where a request comes from. The API believes it on sockets that the operator alone can open."""
+"""The console says in this header where a request comes from. The API trusts it on sockets that the operator alone can open."""
 
 
 class AccessLog:
-    """Writes to ``path``, which its owner alone reads, and to ``path.1`` … as older ones are put aside."""
+    """Writes to ``path``, which its owner alone reads. ``path.1`` … hold the rotated files."""
 
     def __init__(self, path: Path, clock: Clock) -> None:
         self._path = path
@@ -45,7 +45,7 @@ class AccessLog:
         self._size = 0
         self._recent: OrderedDict[tuple[object, ...], float] = OrderedDict()
         self._refused = BoundedDict[str, int](ADDRESSES_MAX)
-        """How often, by address."""
+        """Counts the refused requests of each address."""
 
     # Many arguments: each is a field of an audit event.
     def note(
@@ -62,9 +62,10 @@ class AccessLog:
         on: Mapping[str, str] | None = None,
         again: bool = True,
     ) -> None:
-        """``code``: the answer's, as in HTTP; None before there is one. ``on``: what the request was about, as an objectRef.
+        """Writes one line for an action.
 
-        Without ``again`` the same within REPEATED_S counts as noted.
+        ``code`` is the answer's HTTP status, or None before there is an answer. ``on`` is what the request was about, as an
+        objectRef. If ``again`` is false, a repetition within REPEATED_S is not written.
         """
         now_s = self._clock.now_s()
         if not again and self._is_repeated((verb, user, acts_as, source, path, code), now_s):
@@ -90,7 +91,10 @@ class AccessLog:
         )
 
     def refused(self, verb: str, *, path: str, source: str, agent: str = "") -> None:
-        """Somebody could not prove who it is. Noted for each address at the first, second, fourth, … time."""
+        """Notes a request that failed authentication.
+
+        For each address it writes a line only the first, second, fourth, … time.
+        """
         count = self._refused.pop(source, 0) + 1
         self._refused[source] = count
         if count & (count - 1) == 0:
@@ -110,7 +114,7 @@ class AccessLog:
         return False
 
     def _write(self, event: dict[str, Any]) -> None:
-        """A disk that takes nothing keeps no request from being answered."""
+        """Appends a line. A failed write only logs a warning, so that a full disk does not stop requests."""
         line = msgspec.json.encode(event) + b"\n"
         try:
             if self._file < 0 or self._size + len(line) > FILE_MAX_BYTES:
@@ -122,13 +126,13 @@ class AccessLog:
             self.close()
 
     def _begin(self) -> None:
-        """The file that is there, or a new one where it is full."""
+        """Opens the log file. If one is open already it is full, so it is rotated first."""
         is_full = self._file >= 0
         self.close()
         if is_full:
             older = [self._path.with_name(f"{self._path.name}.{number}") for number in range(1, FILES_KEPT)]
-            for one, other in itertools.pairwise([*reversed(older), self._path]):
-                if other.exists():
-                    other.replace(one)
+            for target, source in itertools.pairwise([*reversed(older), self._path]):
+                if source.exists():
+                    source.replace(target)
         self._file = os.open(self._path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
         self._size = os.fstat(self._file).st_size

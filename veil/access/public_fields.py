@@ -24,9 +24,9 @@ class PublicField(NamedTuple):
     what: str
     why: str
     stored: tuple[str, ...]
-    """Its fields in Envelope, Steering and Annex, or its keys in the public Body."""
+    """Lists its fields in Envelope, Steering and Annex, or its keys in the public Body."""
     texts: tuple[str, ...] = ()
-    """The manifests' fields whose free text it shows, each as a part of a path that begins with the kind."""
+    """Lists the manifests' fields whose free text it shows, each as a part of a path that begins with the kind."""
     readers: Party = Party.READER
     occasion: Occasion = Occasion.ALWAYS
 

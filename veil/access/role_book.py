@@ -24,11 +24,14 @@ from veil.wire.peers.roles import RoleScope
 log = logging.getLogger(__name__)
 
 IN_EFFECT = "veil.dev/in-effect"
-"""The annotation on each object of the book. It only informs."""
+"""Each object of the book has this annotation. It only informs."""
 
 
 class RoleBook:
-    """Keeps its files in ``folder``. ``life_of`` tells a namespace from earlier ones of its name; None if it is missing."""
+    """Keeps its files in ``folder``.
+
+    ``life_of`` returns an identifier that tells a namespace from earlier ones of its name; None if the namespace is missing.
+    """
 
     def __init__(self, folder: Path, store: ObjectStore, life_of: Callable[[str], bytes | None], clock: Clock) -> None:
         self._folder = folder
@@ -49,17 +52,17 @@ class RoleBook:
                 log.warning("%s is unreadable, so its bindings count only once another node sends them: %s", path, error)
 
     def in_effect(self) -> RolesInEffect:
-        """Returns what counts. An object that is being deleted does not."""
+        """Returns the roles and bindings that count. An object that is being deleted does not count."""
         if self._in_effect is None:
-            found = {key: obj for key, obj in self._living().items() if not obj["metadata"].get("deletionTimestamp")}
+            objects = {key: obj for key, obj in self._current_objects().items() if not obj["metadata"].get("deletionTimestamp")}
             self._in_effect = RolesInEffect(
-                {key: rules_in(obj) for key, obj in found.items() if key.kind in ROLE_KINDS},
-                [binding_in(obj) for key, obj in found.items() if key.kind in BINDING_KINDS],
+                {key: rules_in(obj) for key, obj in objects.items() if key.kind in ROLE_KINDS},
+                [binding_in(obj) for key, obj in objects.items() if key.kind in BINDING_KINDS],
             )
         return self._in_effect
 
     def namespaces_changed(self) -> None:
-        """Notes that ``life_of`` may answer otherwise now."""
+        """Notes that ``life_of`` may give other answers now."""
         self._in_effect = None
 
     def has(self, key: RoleKey) -> bool:
@@ -86,11 +89,11 @@ class RoleBook:
         ours = self._present(theirs.namespace)
         if ours is None or ours.life != theirs.life:
             return False
-        if (both := merge_records(ours, theirs.records)) != ours:
-            self._hold(both, _objects_in(both))
+        if (merged := merge_records(ours, theirs.records)) != ours:
+            self._hold(merged, _objects_in(merged))
             self.show()
             try:
-                self._save(both)
+                self._save(merged)
             except StorageUnavailable as error:  # a revocation counts on a full disk too
                 log.warning("%s", error.message)
         return True
@@ -104,15 +107,15 @@ class RoleBook:
 
     def show(self) -> None:
         """Makes the store show the book and the built-in roles."""
-        shown = self._living() | _BUILT_IN
+        wanted = self._current_objects() | _BUILT_IN
         with self._store.batch():
             for obj in (obj for kind in (*ROLE_KINDS, *BINDING_KINDS) for obj in self._store.list(kind)):
-                if RoleKey.of(obj) not in shown and IN_EFFECT in (obj["metadata"].get("annotations") or {}):
+                if RoleKey.of(obj) not in wanted and IN_EFFECT in (obj["metadata"].get("annotations") or {}):
                     self._store.delete(*RoleKey.of(obj))
-            for obj in shown.values():
+            for obj in wanted.values():
                 self._store.put(obj)
 
-    def _living(self) -> dict[RoleKey, Obj]:
+    def _current_objects(self) -> dict[RoleKey, Obj]:
         living = (self._objects[name] for name, scope in self._scopes.items() if self._lives(scope))
         return {key: obj for objects in living for key, obj in objects.items()}
 
@@ -149,19 +152,19 @@ def marked(obj: Obj, *, in_effect: bool) -> Obj:
 
 
 def _objects_in(scope: RoleScope) -> dict[RoleKey, Obj]:
-    """Raises WireInvalid for a record that is not the role or binding that it claims to be."""
-    found = {}
+    """Decodes a scope's records. Raises WireInvalid for a record that is not the role or binding that it claims to be."""
+    objects = {}
     for record in (record for record in scope.records if record.content):
         key = RoleKey(record.kind, scope.namespace, record.name)
         try:
-            obj = found[key] = marked(msgspec.json.decode(record.content, type=Obj), in_effect=True)
+            obj = objects[key] = marked(msgspec.json.decode(record.content, type=Obj), in_effect=True)
             (rules_in if key.kind in ROLE_KINDS else binding_in)(obj)
             is_misplaced = RoleKey.of(obj) != key or key.kind.startswith("Cluster") == bool(key.namespace)
         except (msgspec.DecodeError, ValueError, KeyError, AttributeError, ManifestInvalid) as error:
             raise WireInvalid(f"the {key.kind} {key.name!r} is invalid: {error}") from error
         if is_misplaced or key.kind not in (*ROLE_KINDS, *BINDING_KINDS):
             raise WireInvalid(f"the record of the {key.kind} {key.name!r} holds another object")
-    return found
+    return objects
 
 
 _BUILT_IN: dict[RoleKey, Obj] = {

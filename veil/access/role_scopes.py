@@ -16,7 +16,7 @@ from veil.errors import LimitExceeded
 from veil.wire.peers.roles import RoleRecord, RoleScope
 
 ROLES_MAX_BYTES = 1 << 20
-"""The size of all roles and bindings of one scope. With its deletions, a scope has to fit into one message."""
+"""How large all roles and bindings of one scope may be together. With its deletions, a scope has to fit into one message."""
 
 DELETIONS_KEPT = 4096
 """How many deleted names a scope remembers. A node that has missed more can bring the oldest back."""

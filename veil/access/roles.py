@@ -65,7 +65,7 @@ def rules_in(role: Obj) -> tuple[RoleRule, ...]:
     """Returns the rules of a Role or ClusterRole. Raises ManifestInvalid."""
     entries = _read(role.get("rules") or [], list[dict[str, Any]], "rules")
     rules = _read(
-        [{key: value for key, value in one.items() if value is not None} for one in entries], tuple[RoleRule, ...], "rules"
+        [{key: value for key, value in entry.items() if value is not None} for entry in entries], tuple[RoleRule, ...], "rules"
     )
     if sum(rule.action_count for rule in rules) > ROLE_ACTIONS_MAX:
         raise ManifestInvalid([FieldError("rules", f"they give more than ROLE_ACTIONS_MAX={ROLE_ACTIONS_MAX} permissions")])
@@ -81,8 +81,8 @@ def binding_in(obj: Obj) -> BoundRole:
     return BoundRole(
         role=RoleKey(role.kind, namespace if role.kind == "Role" else "", role.name),
         namespace=namespace,
-        users=frozenset(one.name for one in subjects if one.kind == "User"),
-        groups=frozenset(one.name for one in subjects if one.kind == "Group"),
+        users=frozenset(subject.name for subject in subjects if subject.kind == "User"),
+        groups=frozenset(subject.name for subject in subjects if subject.kind == "Group"),
     )
 
 

@@ -18,7 +18,7 @@ class ApiAction:
     resource: str = ""
     subresource: str = ""
     namespace: str = ""
-    """Empty for all namespaces at once, and for what is in none."""
+    """Is empty for all namespaces at once, and for a resource that has no namespace."""
     name: str = ""
     path: str = ""
 
@@ -50,12 +50,13 @@ class RoleRule(msgspec.Struct, frozen=True, kw_only=True, rename="camel", omit_d
             return False
         if action.path:
             return any(
-                one == action.path or (one.endswith(ANY) and action.path.startswith(one.rstrip(ANY))) for one in self.paths
+                pattern == action.path or (pattern.endswith(ANY) and action.path.startswith(pattern.rstrip(ANY)))
+                for pattern in self.paths
             )
         spellings = (ANY, action.full_resource, *([f"{ANY}/{action.subresource}"] if action.subresource else []))
         return (
             (ANY in self.api_groups or action.group in self.api_groups)
-            and any(one in self.resources for one in spellings)
+            and any(spelling in self.resources for spelling in spellings)
             and (not self.resource_names or (bool(action.name) and action.name in self.resource_names))
         )
 
@@ -66,8 +67,10 @@ class RoleRule(msgspec.Struct, frozen=True, kw_only=True, rename="camel", omit_d
 
     def actions(self, namespace: str) -> Iterator[ApiAction]:
         """Yields each single permission that the rule gives."""
-        for verb, group, both, name in product(self.verbs, self.api_groups, self.resources, self.resource_names or ("",)):
-            resource, _, subresource = both.partition("/")
+        for verb, group, full_resource, name in product(
+            self.verbs, self.api_groups, self.resources, self.resource_names or ("",)
+        ):
+            resource, _, subresource = full_resource.partition("/")
             yield ApiAction(verb=verb, group=group, resource=resource, subresource=subresource, namespace=namespace, name=name)
         for verb, path in product(self.verbs, self.paths):
             yield ApiAction(verb=verb, path=path)

@@ -1,7 +1,7 @@
 """Lists which party may read each thing that a node serves. The manual's table is generated from this one.
 
-READERS has what there is to read, and which parties read it. The other tables say of each question, by its name, what its answer
-tells: a request of another node, a path of the API, a kind of object and its subresources. What is in none of them is refused.
+READERS has each kind of content, and which parties read it. The other tables say which content the answer to each question
+reveals: a request of another node, a path of the API, a kind of object and its subresources. What is in none of them is refused.
 """
 
 from collections.abc import Collection, Mapping
@@ -11,21 +11,21 @@ from veil.types import Obj
 
 
 class Party(StrEnum):
-    """What a node is to a namespace, or the account of its operator. It may be several."""
+    """Says what a node, or its operator's account, is to a namespace. One node may be several parties."""
 
     READER = "readers of the chain"
     MEMBER = "members"
     COORDINATOR = "the coordinator"
     COMMITTEE = "the committee"
     WINNER = "winners"
-    """Nodes that run a replica of the namespace. The other nodes of their organisation read its status, log and use."""
+    """These nodes run a replica of the namespace. The other nodes of their organisation read its status, log and use."""
     VIEWER = "viewers"
-    """Accounts with the right to view the namespace, its owner among them, and nodes that they operate."""
+    """These are the accounts with the right to view the namespace, its owner among them, and nodes that they operate."""
     HOME = "home nodes"
 
 
 class Content(StrEnum):
-    """What there is to read."""
+    """Names a kind of content that a node serves."""
 
     PUBLISHED = "namespaces, kinds, replica counts, placement rules and public names; accounts, nodes and their addresses"
     HIDDEN_NAMES = "names and labels of objects, where the namespace hides them; editors read them too"
@@ -46,11 +46,12 @@ class Content(StrEnum):
 
 
 class Extent(StrEnum):
-    """How much of it a party reads."""
+    """Says how much of one kind of content a party reads."""
 
     ALL = "yes"
     OWN = "its own"
-    """What belongs to the replicas that it runs, the rounds that it takes part in, or the templates that it reads."""
+    """The party reads only what belongs to the replicas that it runs, the rounds that it is in, or the templates it reads.
+    """
     NONE = "–"
 
 
@@ -76,16 +77,16 @@ READERS: Mapping[Content, Mapping[Party, Extent]] = {
     Content.LENDING: _for(),
     Content.HOURS: _for(own=(Party.WINNER, Party.VIEWER)),
 }
-"""Of a node itself its operator reads everything, and of NODE nobody else anything."""
+"""A node's operator reads everything on that node. No other party reads anything of NODE."""
 
 
 # what other nodes ask
 
 TAKEN = ()
-"""The answer says whether the message was taken."""
+"""The answer to such a request says only whether the message was accepted."""
 
 REQUESTS: Mapping[str, Collection[Content]] = {
-    # of the mesh, which lets members in and nobody else
+    # of the mesh, which admits only members
     "/veil/blob/2": (Content.PUBLIC,),
     "/veil/bring/1": TAKEN,
     "/veil/reach/1": TAKEN,
@@ -204,7 +205,7 @@ ROUTES: Mapping[str, Content] = {
     "/apis/veil.dev/v1alpha1/namespaces/{namespace}/persistentvolumeclaims/{name}/undelete": Content.SECRETS,
     "/apis/veil.dev/v1alpha1/namespaces/{namespace}/workloads/{name}/rounds": Content.PLACES,
 }
-"""Paths that are no object's. What discovery answers is the same for everybody."""
+"""Maps each path that belongs to no object to its content. The answers of discovery are the same for everybody."""
 
 KINDS: Mapping[str, Content] = {
     "ClusterPolicy": Content.PUBLISHED,
@@ -234,10 +235,10 @@ KINDS: Mapping[str, Content] = {
     "ServiceAccount": Content.SEALED,
     "Workload": Content.SEALED,
 }
-"""Of objects, as a node stores them. An Event is of its object's kind."""
+"""Maps each kind that a node stores to its content. An Event counts as its object's kind."""
 
-_EVENTFUL = frozenset({"GitSource", "HorizontalPodAutoscaler", "Instance", "Workload"})
-"""Events of other kinds are a node's troubles."""
+_KINDS_WITH_EVENTS = frozenset({"GitSource", "HorizontalPodAutoscaler", "Instance", "Workload"})
+"""Events of these kinds count as their object. Those of other kinds are a node's troubles (NODE)."""
 
 SUBRESOURCES: Mapping[str, Content] = {
     "attach": Content.COMMANDS,
@@ -254,18 +255,21 @@ SUBRESOURCES: Mapping[str, Content] = {
     "restart": Content.COMMANDS,
     "transcript": Content.TRANSCRIPTS,
 }
-"""Those that have more than their object; ``status`` and ``scale`` are parts of it."""
+"""Maps each subresource that reveals more than its object to its content; ``status`` and ``scale`` are parts of the object."""
 
 
 def content_of(obj: Obj) -> Content:
-    """What an object that a node stores belongs to. One that the table does not know is for the node's operator."""
+    """Returns the kind of content that a stored object is.
+
+    An object that the table does not know is only for the node's operator.
+    """
     kind = obj["kind"]
     if kind == "Event":
         kind = obj["involvedObject"]["kind"]
-        return KINDS[kind] if kind in _EVENTFUL else Content.NODE
+        return KINDS[kind] if kind in _KINDS_WITH_EVENTS else Content.NODE
     return KINDS.get(kind, Content.NODE)
 
 
 def reads(parties: Collection[Party], content: Content) -> bool:
-    """Whether one of them reads all of it."""
+    """True if one of the ``parties`` reads all of ``content``."""
     return any(READERS[content][party] is Extent.ALL for party in parties)

@@ -7,7 +7,7 @@ from typing import Protocol
 from veil.errors import Refused
 
 AUTHENTICATED = "system:authenticated"
-"""The group that every user is in."""
+"""Every user is in this group."""
 
 
 @dataclass(frozen=True, slots=True)
