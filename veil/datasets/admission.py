@@ -1,6 +1,6 @@
 """Decides, before the node accepts a replica, whether the rules of its datasets let it run.
 
-The node has only the owner's word of the template then. The agent checks the template itself before each start.
+At that time the node knows only what the owner claims of the template. The agent checks the template itself before each start.
 """
 
 import asyncio
@@ -22,12 +22,12 @@ from veil.wire.needs import MachineNeeds
 from veil.wire.site_rules import SiteRefusal, SiteRule
 
 NOTES_AT_ONCE = 16
-"""How many refusals may be on their way to the disk. One more is listed when it is refused again."""
+"""How many refusals may be written to the disk at a time. A further one is dropped, and listed when it is refused again."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WorkloadFacts:
-    """Tells what the chain says of a workload."""
+    """Holds the functions that look a workload up on the chain."""
 
     owners: Callable[[ObjectId], Collection[str]]
     """Returns the accounts that own its namespace."""
@@ -37,7 +37,10 @@ class WorkloadFacts:
 
 
 class DatasetAdmission:
-    """Answers placement for one node. ``obstacle`` returns why the node cannot enforce a dataset's rules now, or empty."""
+    """Answers placement's questions for one node.
+
+    ``obstacle`` returns why the node cannot enforce a dataset's rules now, or empty.
+    """
 
     def __init__(
         self, site: DatasetSite, cluster: WorkloadFacts, images: DatasetImages, clock: Clock, obstacle: Callable[[Dataset], str]
@@ -51,8 +54,10 @@ class DatasetAdmission:
 
     def refuses(self, workload: ObjectId, needs: MachineNeeds) -> SiteRefusal | None:
         """Returns the first rule that refuses the workload, and lists all refused images for the operator. Never waits."""
-        found = [one for index, name in enumerate(needs.datasets) for one in self._refusals(workload, needs, index, name)]
-        return min(found, key=lambda one: list(SiteRule).index(one.rule), default=None)
+        refusals = [
+            refusal for index, name in enumerate(needs.datasets) for refusal in self._refusals(workload, needs, index, name)
+        ]
+        return min(refusals, key=lambda refusal: list(SiteRule).index(refusal.rule), default=None)
 
     def _refusals(self, workload: ObjectId, needs: MachineNeeds, index: int, name: str) -> list[SiteRefusal]:
         terms = self.site.terms.get(name)
@@ -64,8 +69,11 @@ class DatasetAdmission:
             return [SiteRefusal(SiteRule.DATASET_UNAVAILABLE, dataset=index)]
         if needs.shared or needs.ports:
             return [SiteRefusal(SiteRule.DATASET_MISUSED, dataset=index)]
-        rules = [(at, self._image_rule(workload, terms, image, needs.workload)) for at, image in enumerate(needs.images)]
-        return [SiteRefusal(rule, image=at, dataset=index) for at, rule in rules if rule is not None]
+        rules = [
+            (image_index, self._image_rule(workload, terms, image, needs.workload))
+            for image_index, image in enumerate(needs.images)
+        ]
+        return [SiteRefusal(rule, image=image_index, dataset=index) for image_index, rule in rules if rule is not None]
 
     def _image_rule(self, workload: ObjectId, terms: DatasetTerms, image: str, hidden_name: str | None) -> SiteRule | None:
         own = self.cluster.is_own(workload)
@@ -90,10 +98,10 @@ class DatasetAdmission:
         return SiteRule.IMAGE_NOT_SIGNED if digest and terms.dataset.signers else SiteRule.IMAGE_NOT_APPROVED
 
     def waiting(self, workload: ObjectId, program: DatasetProgram, why: str, *, is_of_image: bool = False) -> WaitingProgram:
-        """Returns a refusal of now, as the operator sees it."""
-        owners, called = tuple(sorted(self.cluster.owners(workload))), self.cluster.called(workload)
+        """Returns a refusal with the present time, as the operator sees it."""
+        owners, workload_name = tuple(sorted(self.cluster.owners(workload))), self.cluster.called(workload)
         return WaitingProgram(
-            program=program, workload=called, owners=owners, why=why, at_s=self._clock.now_s(), is_of_image=is_of_image
+            program=program, workload=workload_name, owners=owners, why=why, at_s=self._clock.now_s(), is_of_image=is_of_image
         )
 
     def _note(self, workload: ObjectId, dataset: str, program: DatasetProgram, why: str, hidden_name: str | None) -> None:

@@ -17,7 +17,7 @@ from veil.wire.released import sentences
 APPROVALS = "approvals.json"
 
 WAITING_MAX = 64
-"""How many refused programs the node keeps for one dataset. The oldest makes room, and comes back when it is refused again."""
+"""How many refused programs the node keeps for one dataset. The oldest is dropped, and comes back when it is refused again."""
 
 
 class Approval(msgspec.Struct, frozen=True, kw_only=True):
@@ -36,7 +36,7 @@ class Approval(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class WaitingProgram(msgspec.Struct, frozen=True, kw_only=True):
-    """A program that the node has refused."""
+    """Describes a program that the node has refused."""
 
     program: DatasetProgram
     workload: str
@@ -54,7 +54,7 @@ class WaitingProgram(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def command_words(changes: Changes) -> str:
-    """Returns the command as a shell would take it; empty for the image's own."""
+    """Returns the command as you would type it in a shell; empty for the image's own."""
     command, args = changes.get(Permission.COMMAND, {}).get("command", []), changes.get(Permission.ARGS, [])
     words = shlex.join([*command, *args])
     return f"(the image's own command) {words}" if args and not command else words
@@ -62,10 +62,12 @@ def command_words(changes: Changes) -> str:
 
 def other_changes_words(changes: Changes) -> str:
     """Returns a sentence on what the template sets besides the command, without secrets; empty for nothing."""
-    others = {name: what for name, what in without_secrets(changes).items() if name not in (Permission.COMMAND, Permission.ARGS)}
+    others = {
+        name: value for name, value in without_secrets(changes).items() if name not in (Permission.COMMAND, Permission.ARGS)
+    }
     if folder := changes.get(Permission.COMMAND, {}).get("workingDir"):
         others["workingDir"] = folder
-    listed = "; ".join(f"{name} {json.dumps(what, ensure_ascii=False)}" for name, what in others.items())
+    listed = "; ".join(f"{name} {json.dumps(value, ensure_ascii=False)}" for name, value in others.items())
     return f"The owner also sets: {listed}." if others else ""
 
 
@@ -87,30 +89,34 @@ class Approvals:
             raise ConfigInvalid(f"{self._path} is damaged: {error}", hint="delete it, and approve the programs again") from error
 
     def add(self, approval: Approval, note: str = "") -> bool:
-        """Returns False if the approval is there already. The record has it before it holds."""
+        """Adds an approval; returns False if it exists already. It is written to the record before it takes effect."""
         with locked(self._lock):
             before = self.all()
-            if any((one.dataset, one.id) == (approval.dataset, approval.id) for one in before):
+            if any((existing.dataset, existing.id) == (approval.dataset, approval.id) for existing in before):
                 return False
             self._record.add(_entry(RecordEvent.APPROVED, approval, approval.by, note), approval.at_s)
             replace_file(self._path, msgspec.json.encode([*before, approval]))
             return True
 
     def withdraw(self, dataset: str, what: str, *, by: str, at_s: float, note: str = "") -> list[Approval]:
-        """Removes and returns the approvals whose id or digest is ``what``. The record never has a withdrawal too early."""
+        """Removes and returns the approvals whose id or digest is ``what``. A withdrawal is recorded after it takes effect."""
         with locked(self._lock):
             before = self.all()
-            gone = [one for one in before if one.dataset == dataset and what in (one.id, *one.program.digests)]
-            if gone:
-                replace_file(self._path, msgspec.json.encode([one for one in before if one not in gone]))
-            for one in gone:
-                self._record.add(_entry(RecordEvent.WITHDRAWN, one, by, note), at_s)
-            return gone
+            withdrawn = [
+                approval
+                for approval in before
+                if approval.dataset == dataset and what in (approval.id, *approval.program.digests)
+            ]
+            if withdrawn:
+                replace_file(self._path, msgspec.json.encode([approval for approval in before if approval not in withdrawn]))
+            for approval in withdrawn:
+                self._record.add(_entry(RecordEvent.WITHDRAWN, approval, by, note), at_s)
+            return withdrawn
 
 
 def _entry(event: RecordEvent, approval: Approval, by: str, note: str) -> RecordEntry:
     program = approval.program
-    what = f"It is for the owner {approval.owner}." if approval.owner else other_changes_words(program.changes)
+    sentence = f"It is for the owner {approval.owner}." if approval.owner else other_changes_words(program.changes)
     return RecordEntry(
         event=event,
         dataset=approval.dataset,
@@ -118,7 +124,7 @@ def _entry(event: RecordEvent, approval: Approval, by: str, note: str) -> Record
         image=program.image,
         digest=program.digest,
         command=command_words(program.changes),
-        detail=" ".join(filter(None, (what, note and f"Note: {note}"))),
+        detail=" ".join(filter(None, (sentence, note and f"Note: {note}"))),
     )
 
 
@@ -130,8 +136,8 @@ class WaitingPrograms:
 
     def of(self, dataset: str) -> list[WaitingProgram]:
         """Returns what the node has refused for ``dataset``, the oldest first."""
-        found = [one for path in (self._folder / dataset).glob("*.json") if (one := _read(path)) is not None]
-        return sorted(found, key=lambda one: (one.at_s, one.program.id))
+        programs = [waiting for path in (self._folder / dataset).glob("*.json") if (waiting := _read(path)) is not None]
+        return sorted(programs, key=lambda waiting: (waiting.at_s, waiting.program.id))
 
     def add(self, dataset: str, waiting: WaitingProgram) -> None:
         """Keeps the first refusal of a program for one reason, so that retries write nothing."""
@@ -139,7 +145,7 @@ class WaitingPrograms:
         if (before := _read(path)) is not None and before.why == waiting.why:
             return
         replace_file(path, msgspec.json.encode(waiting))
-        self.remove(dataset, [one.program.id for one in self.of(dataset)[:-WAITING_MAX]])
+        self.remove(dataset, [oldest.program.id for oldest in self.of(dataset)[:-WAITING_MAX]])
 
     def remove(self, dataset: str, ids: Collection[str]) -> None:
         """Forgets the programs with these ids."""

@@ -39,7 +39,7 @@ class DatasetImages:
             return ""
 
     def last_loaded(self, image: str, *, own: bool) -> str | None:
-        """Returns what :meth:`loaded` said last, None at first, and asks it again in the background."""
+        """Returns the last result of :meth:`loaded`, or None before the first. It starts another lookup in the background."""
         if (image, own) not in self._lookups:
             self._lookups[image, own] = asyncio.create_task(self._look_up(image, own))
         return self._manifests.get((image, own))

@@ -14,7 +14,7 @@ DIGEST_MISSING = "this site approves images by digest: write the image as NAME@s
 
 @dataclass(frozen=True, slots=True)
 class DatasetTerms:
-    """Holds all that the operator has said of one dataset. ``revision`` grows with each change."""
+    """Holds the operator's rules and approvals for one dataset. ``revision`` grows with each change."""
 
     dataset: Dataset
     approvals: tuple[Approval, ...] = ()
@@ -29,23 +29,28 @@ class DatasetTerms:
         return not self.dataset.images.isdisjoint(digests) or bool(self._approvals_of(digests))
 
     def objection(self, program: DatasetProgram, *, signed: bool = False) -> str:
-        """Returns why ``program`` may not run; empty if it may. ``signed``: one of the dataset's signers has signed its image."""
+        """Returns why ``program`` may not run; empty if it may.
+
+        ``signed`` is true if a signer of the dataset has signed its image.
+        """
         closed = closed_changes(program.changes, self.dataset)
-        if any(closed_changes(one.program.changes, self.dataset) == closed for one in self._approvals_of(program.digests)):
+        if any(
+            closed_changes(approval.program.changes, self.dataset) == closed for approval in self._approvals_of(program.digests)
+        ):
             return ""
         if not signed and not self.knows_image(program.digests):
             return IMAGE_REFUSED
         if closed:
             return f"this site has not approved the template's {', '.join(closed)}"
-        is_free = signed or not self.dataset.images.isdisjoint(program.digests)
-        return "" if is_free else "this site has approved this image only with another command or other settings"
+        is_image_allowed = signed or not self.dataset.images.isdisjoint(program.digests)
+        return "" if is_image_allowed else "this site has approved this image only with another command or other settings"
 
     def still_waits(self, waiting: WaitingProgram) -> bool:
-        """True if the rules of now would refuse the program again."""
+        """True if the present rules would refuse the program again."""
         program = waiting.program
         if waiting.lacks_template:
             return not self.knows_image(program.digests)
         return bool(self.objection(program))
 
     def _approvals_of(self, digests: Collection[str]) -> list[Approval]:
-        return [one for one in self.approvals if one.program.digest in digests]
+        return [approval for approval in self.approvals if approval.program.digest in digests]

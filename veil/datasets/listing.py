@@ -25,22 +25,22 @@ def listed(terms: DatasetTerms, waiting: Iterable[WaitingProgram], problem: str)
         "images": sorted(dataset.images),
         "signers": [signer.words for signer in dataset.signers],
         "connectTo": dataset.destinations,
-        "allow": sorted(one.value for one in dataset.allow),
+        "allow": sorted(permission.value for permission in dataset.allow),
         "variables": sorted(dataset.variables),
-        "approvals": [approval_fields(one) for one in terms.approvals],
-        "waiting": [_waiting_fields(one) for one in waiting if terms.still_waits(one)],
+        "approvals": [approval_fields(approval) for approval in terms.approvals],
+        "waiting": [_waiting_fields(refused) for refused in waiting if terms.still_waits(refused)],
     }
 
 
 def approval_fields(approval: Approval) -> dict[str, Any]:
     """Returns an approval as JSON has it."""
-    what = {"id": approval.id, "owner": approval.owner} if approval.owner else _program_fields(approval.program)
-    return {**what, "by": approval.by, "time": rfc3339(approval.at_s)}
+    subject = {"id": approval.id, "owner": approval.owner} if approval.owner else _program_fields(approval.program)
+    return {**subject, "by": approval.by, "time": rfc3339(approval.at_s)}
 
 
-def _waiting_fields(one: WaitingProgram) -> dict[str, Any]:
-    asked = {"workload": one.workload, "owners": list(one.owners), "why": one.why, "time": rfc3339(one.at_s)}
-    return {**_program_fields(one.program, is_of_image=one.lacks_template), **asked}
+def _waiting_fields(waiting: WaitingProgram) -> dict[str, Any]:
+    request = {"workload": waiting.workload, "owners": list(waiting.owners), "why": waiting.why, "time": rfc3339(waiting.at_s)}
+    return {**_program_fields(waiting.program, is_of_image=waiting.lacks_template), **request}
 
 
 def _program_fields(program: DatasetProgram, *, is_of_image: bool = False) -> dict[str, Any]:
@@ -62,25 +62,28 @@ def listing_lines(shown: Mapping[str, Any]) -> list[str]:
         "Allows": ", ".join([*shown["allow"], *(f"${name}" for name in shown["variables"])]),
     }
     lines = [f"Dataset {shown['name']}", *_fields(rules, "  ")]
-    for one in shown["approvals"]:
-        lines += ["", f"  Approved {one['id']}, by {one['by']} at {one['time']}", *_program_lines(one)]
-    for one in shown["waiting"]:
-        asked = {"Workload": one["workload"], "Owner": ", ".join(one["owners"]), "Refused": one["why"]}
-        lines += ["", f"  Waiting {one['id']}, since {one['time']}", *_fields(asked, "    "), *_program_lines(one)]
-        if one["digest"]:
-            lines += _fields({"To approve": f"veil dataset approve {shown['name']} --request {one['id']}"}, "    ")
+    for entry in shown["approvals"]:
+        lines += ["", f"  Approved {entry['id']}, by {entry['by']} at {entry['time']}", *_program_lines(entry)]
+    for entry in shown["waiting"]:
+        request = {"Workload": entry["workload"], "Owner": ", ".join(entry["owners"]), "Refused": entry["why"]}
+        lines += ["", f"  Waiting {entry['id']}, since {entry['time']}", *_fields(request, "    "), *_program_lines(entry)]
+        if entry["digest"]:
+            lines += _fields({"To approve": f"veil dataset approve {shown['name']} --request {entry['id']}"}, "    ")
     return [printable(line) for line in lines]
 
 
-def _program_lines(one: Mapping[str, Any]) -> Iterator[str]:
-    if "image" in one:
-        yield from _fields({"Image": one["image"], "Digest": one["digest"]}, "    ")
-        for part in one["readable"]:
+def _program_lines(entry: Mapping[str, Any]) -> Iterator[str]:
+    if "image" in entry:
+        yield from _fields({"Image": entry["image"], "Digest": entry["digest"]}, "    ")
+        for part in entry["readable"]:
             yield from _text_lines(part["label"], part["text"])
 
 
 def _text_lines(label: str, text: str) -> list[str]:
-    """A bar begins each of several lines. One also ends after a carriage return, where it ends for Python's comments too."""
+    """Returns the lines for a labelled text. If there are several, each begins with a bar.
+
+    A carriage return also ends a line, because it ends a comment in Python and so could hide code.
+    """
     lines = re.split(r"\n|(?<=\r)(?!\n)", text.removesuffix("\n"))
     if len(lines) == 1:
         return _fields({label: lines[0]}, "    ")

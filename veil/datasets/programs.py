@@ -15,28 +15,28 @@ import msgspec
 from veil.datasets.rules import Dataset, Permission
 
 MOUNT_ROOTS = (PurePosixPath("/data"), PurePosixPath("/tmp"))  # noqa: S108 - inside of a container
-"""A volume at or below these, other than a dataset, is taken to hide none of the image's code or settings."""
+"""A volume at or below these, other than a dataset, is assumed to hide none of the image's code or settings."""
 
 PROBES = ("startupProbe", "readinessProbe", "livenessProbe", "lifecycle")
 _USER = ("runAsUser", "runAsGroup")
 _GROUPS = ("fsGroup", "supplementalGroups")
-"""A container gets its template's, whatever it says itself (:mod:`veil.agent.plan.security`)."""
+"""A container gets these fields from its template, whatever it sets itself (:mod:`veil.agent.plan.security`)."""
 _DATASET = "dataset "
-"""The kind of a dataset's mount is this and its name."""
+"""The ``kind`` of a dataset's mount is this prefix and the dataset's name."""
 _FILES = ("config", "secret")
 _OWN_VOLUMES = ("name", "dataset", "emptyDir", *_FILES)
 
 Changes = dict[str, Any]
-"""What a template sets, by the value of the :class:`Permission` that would allow it."""
+"""Holds what a template sets, by the value of the :class:`Permission` that would allow it."""
 
 
 class DatasetProgram(msgspec.Struct, frozen=True, kw_only=True):
-    """An image, and how a template changes it."""
+    """Describes an image, and how a template changes it."""
 
     image: str
-    """The image's name. It is only shown: ``digests`` decide."""
+    """Names the image. The name is only shown: ``digests`` decide."""
     digests: tuple[str, ...] = ()
-    """The digest that the name is pinned to, and that of the manifest on this node, as far as they are known."""
+    """Holds the digest that the name is pinned to, and that of the manifest on this node, as far as they are known."""
     changes: Changes = {}
 
     @property
@@ -53,13 +53,13 @@ class DatasetProgram(msgspec.Struct, frozen=True, kw_only=True):
 def changes_of(template: Mapping[str, Any], container: Mapping[str, Any], command: Sequence[str], args: Sequence[str]) -> Changes:
     """Returns how ``template`` changes the image of ``container``. Each mount of a dataset counts: see :func:`at_site`.
 
-    ``command`` and ``args`` have their variables replaced: a variable that is free must not change an approved command.
+    ``command`` and ``args`` have their variables replaced: a variable that the rules allow must not change an approved command.
     """
     volumes = {volume["name"]: volume for volume in template.get("volumes") or ()}
     mounts = [(mount, volumes[mount["name"]]) for mount in container.get("volumeMounts") or ()]
-    whole, own = template.get("securityContext") or {}, container.get("securityContext") or {}
-    security = {**whole, **{name: own[name] for name in _USER if name in own}}
-    found = {
+    pod_context, container_context = template.get("securityContext") or {}, container.get("securityContext") or {}
+    security = {**pod_context, **{name: container_context[name] for name in _USER if name in container_context}}
+    changes = {
         Permission.COMMAND: _set({"command": list(command), "workingDir": container.get("workingDir")}),
         Permission.ARGS: list(args),
         Permission.ENV: [[str(entry["name"]), str(entry.get("value", ""))] for entry in container.get("env") or ()],
@@ -70,7 +70,7 @@ def changes_of(template: Mapping[str, Any], container: Mapping[str, Any], comman
         Permission.USER: {name: security[name] for name in (*_USER, *_GROUPS) if name in security},
         Permission.DNS: _set({name: template.get(name) for name in ("hostAliases", "dnsConfig")}),
     }
-    plain: Changes = json.loads(json.dumps(_set(found)))  # as an approval that is read from its file has them
+    plain: Changes = json.loads(json.dumps(_set(changes)))  # as an approval that is read from its file has them
     return plain
 
 
@@ -79,15 +79,15 @@ def at_site(changes: Changes, datasets: Iterable[Dataset]) -> Changes:
 
     An approval that names no mount of a dataset therefore holds for that place alone.
     """
-    places = {_DATASET + one.name: one.mount_path for one in datasets}
+    places = {_DATASET + dataset.name: dataset.mount_path for dataset in datasets}
     mounts = changes.get(Permission.MOUNTS, ())
 
     def is_named(mount: Mapping[str, Any]) -> bool:
         path = PurePosixPath(mount["at"])
         if places.get(mount.get("kind", "")) != path or "subPath" in mount:
             return False
-        others = [one for one in mounts if one is not mount and one.get("kind", "").startswith(_DATASET)]
-        return not any(one["kind"] == mount["kind"] or path.is_relative_to(one["at"]) for one in others)
+        others = [other for other in mounts if other is not mount and other.get("kind", "").startswith(_DATASET)]
+        return not any(other["kind"] == mount["kind"] or path.is_relative_to(other["at"]) for other in others)
 
     return _set({**changes, Permission.MOUNTS.value: [mount for mount in mounts if not is_named(mount)]})
 
@@ -95,13 +95,16 @@ def at_site(changes: Changes, datasets: Iterable[Dataset]) -> Changes:
 def closed_changes(changes: Changes, dataset: Dataset) -> Changes:
     """Returns the changes that the rules of ``dataset`` do not allow by name.
 
-    No variable is free where a closed one names a free one: its value would change what the operator has approved.
+    A variable is *free* if the rules allow it by name. None counts as free if another variable refers to a free one: its value
+    would change what the operator has approved.
     """
     changes = at_site(changes, [dataset])  # the rules may have named a place since a program was approved or refused
     variables = [entry for entry in changes.get(Permission.ENV, ()) if entry[0] not in dataset.variables]
     if any(f"$({name})" in value for _, value in variables for name in dataset.variables):
         variables = changes[Permission.ENV]
-    return {name: what for name, what in _set({**changes, Permission.ENV.value: variables}).items() if name not in dataset.allow}
+    return {
+        name: setting for name, setting in _set({**changes, Permission.ENV.value: variables}).items() if name not in dataset.allow
+    }
 
 
 def of_the_machine(template: Mapping[str, Any]) -> list[str]:
@@ -115,24 +118,33 @@ def of_the_machine(template: Mapping[str, Any]) -> list[str]:
 
 def without_secrets(changes: Changes) -> Changes:
     """Returns ``changes`` for a record that is handed over: with the names of variables and a digest of each volume."""
-    shown = dict(changes)
+    redacted = dict(changes)
     if Permission.ENV in changes:
-        shown[Permission.ENV.value] = [name for name, _ in changes[Permission.ENV]]
+        redacted[Permission.ENV.value] = [name for name, _ in changes[Permission.ENV]]
     if Permission.FILES in changes:
-        shown[Permission.FILES.value] = [{"at": one["at"], "sha256": _sha256(one["from"])} for one in changes[Permission.FILES]]
-    return shown
+        redacted[Permission.FILES.value] = [
+            {"at": mount["at"], "sha256": _sha256(mount["from"])} for mount in changes[Permission.FILES]
+        ]
+    return redacted
 
 
 def _brings_files(volume: Mapping[str, Any]) -> bool:
-    """The agent writes the files of any kind of volume, and only the owner's node has checked the template against a schema."""
-    sources = [what for what in volume.values() if isinstance(what, Mapping)]
-    return bool(volume.keys() & {*_FILES}) or any(what.get("files") or what.get("binary") for what in sources)
+    """True if the volume has files of the owner.
+
+    Every kind of volume is checked: the agent writes the files of any kind, and only the owner's node has checked the template
+    against a schema.
+    """
+    sources = [source for source in volume.values() if isinstance(source, Mapping)]
+    return bool(volume.keys() & {*_FILES}) or any(source.get("files") or source.get("binary") for source in sources)
 
 
 def _is_plain(mount: Mapping[str, Any], mounts: Iterable[tuple[Mapping[str, Any], Any]]) -> bool:
-    """True if the mount is no dataset, and hides neither the image nor rows: results for a part and the whole give rows away."""
+    """True if the mount is no dataset, and covers neither the image's files nor a part of a dataset.
+
+    Covering a part would leak rows: the owner could compare the results with and without it.
+    """
     path = PurePosixPath(mount["mountPath"])
-    datasets = [other["mountPath"] for other, of in mounts if "dataset" in of]
+    datasets = [other["mountPath"] for other, volume in mounts if "dataset" in volume]
     return any(map(path.is_relative_to, MOUNT_ROOTS)) and not any(map(path.is_relative_to, datasets))
 
 
@@ -142,7 +154,7 @@ def _place(mount: Mapping[str, Any], volume: Mapping[str, Any]) -> dict[str, Any
 
 
 def _with_contents(mount: Mapping[str, Any], volume: Mapping[str, Any]) -> dict[str, Any]:
-    source = {kind: what for kind, what in volume.items() if kind != "name"}
+    source = {kind: settings for kind, settings in volume.items() if kind != "name"}
     return _set({"at": mount["mountPath"], "subPath": mount.get("subPath"), "readOnly": mount.get("readOnly"), "from": source})
 
 

@@ -19,7 +19,7 @@ _CONTENTS = ("files", "binary")
 
 
 def readable(changes: Changes, *, is_of_image: bool = False) -> Iterator[tuple[str, str]]:
-    """Yields a label and a text for all of ``changes``. ``is_of_image``: the node has not seen the template."""
+    """Yields a label and a text for all of ``changes``. ``is_of_image`` is true if the node has not seen the template."""
     yield "Command", NOT_KNOWN if is_of_image else command_words(changes) or "the image's own"
     if folder := changes.get(Permission.COMMAND, {}).get("workingDir"):
         yield "In folder", str(folder)
@@ -49,7 +49,7 @@ def _volume(mount: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
         if isinstance(source, Mapping):
             contents = {form: source[form] for form in _CONTENTS if isinstance(source.get(form), Mapping)}
             sources[kind] = {field: value for field, value in source.items() if field not in contents}
-            files += [(name, form, str(content)) for form, of_form in contents.items() for name, content in of_form.items()]
+            files += [(name, form, str(content)) for form, by_name in contents.items() for name, content in by_name.items()]
     rest = {field: value for field, value in mount.items() if field not in ("at", "from")}
     rest |= {kind: source for kind, source in sources.items() if source}
     yield "Files at", f"{mount['at']} {json.dumps(rest, ensure_ascii=False)}" if rest else str(mount["at"])

@@ -38,14 +38,14 @@ class RecordEvent(StrEnum):
 
 
 class RecordEntry(msgspec.Struct, frozen=True, kw_only=True):
-    """One event of one dataset."""
+    """Describes one event of one dataset."""
 
     event: RecordEvent
     dataset: str
     time: str = ""
-    """In UTC, as RFC 3339 writes it."""
+    """When it happened, in UTC, as RFC 3339 writes it."""
     who: str = ""
-    """The owner's accounts for a run, the machine's user for an approval."""
+    """Names the owner's accounts for a run, and the machine's user for an approval."""
     workload: str = ""
     container: str = ""
     image: str = ""
@@ -53,7 +53,7 @@ class RecordEntry(msgspec.Struct, frozen=True, kw_only=True):
     command: str = ""
     detail: str = ""
     run: str = ""
-    """The start and the end of one run have the same."""
+    """Identifies a run: its start and its end have the same value."""
 
 
 class DatasetRecord:
@@ -101,8 +101,8 @@ def _line(entry: RecordEntry, time: str) -> bytes:
 
 
 def _cut(text: str) -> str:
-    more = len(text) - TEXT_MAX_CHARS
-    return text if more <= 0 else f"{text[:TEXT_MAX_CHARS]} [and {more} more characters]"
+    excess_chars = len(text) - TEXT_MAX_CHARS
+    return text if excess_chars <= 0 else f"{text[:TEXT_MAX_CHARS]} [and {excess_chars} more characters]"
 
 
 def _entry(line: bytes, number: int) -> RecordEntry:

@@ -12,7 +12,7 @@ import msgspec
 from veil.datasets.record import RecordEntry, RecordEvent
 from veil.output.printable import printable
 
-_WHAT = {
+_EVENT_SENTENCES = {
     RecordEvent.RULES: "The site set the rules",
     RecordEvent.APPROVED: "The site gave an approval",
     RecordEvent.WITHDRAWN: "The site withdrew an approval",
@@ -34,16 +34,16 @@ with every change to it. The start and the end of one run have the same run numb
 
 def entry_fields(entry: RecordEntry) -> dict[str, str]:
     """Returns an entry as JSON has it."""
-    return {name: str(value) for name, value in msgspec.structs.asdict(entry).items()} | {"what": _WHAT[entry.event]}
+    return {name: str(value) for name, value in msgspec.structs.asdict(entry).items()} | {"what": _EVENT_SENTENCES[entry.event]}
 
 
 def as_text(entries: Iterable[RecordEntry]) -> str:
     """Returns a paragraph for each entry."""
     paragraphs = [
-        printable(f"{_time(one)}  {one.dataset}: {_WHAT[one.event]}.")
-        + "".join(f"\n    {name + ':':<13}{printable(text)}" for name, text in _details(one).items() if text)
+        printable(f"{_time(entry)}  {entry.dataset}: {_EVENT_SENTENCES[entry.event]}.")
+        + "".join(f"\n    {name + ':':<13}{printable(text)}" for name, text in _details(entry).items() if text)
         + "\n"
-        for one in entries
+        for entry in entries
     ]
     return "\n".join([_PREFACE, *(paragraphs or ["Nothing has been recorded.\n"])])
 
@@ -53,8 +53,8 @@ def as_csv(entries: Iterable[RecordEntry]) -> str:
     text = io.StringIO()
     writer = csv.writer(text, quoting=csv.QUOTE_ALL)
     writer.writerow([*_HEAD, *_details(RecordEntry(event=RecordEvent.RULES, dataset=""))])
-    for one in entries:
-        writer.writerow(map(_cell, (_time(one), one.dataset, _WHAT[one.event], *_details(one).values())))
+    for entry in entries:
+        writer.writerow(map(_cell, (_time(entry), entry.dataset, _EVENT_SENTENCES[entry.event], *_details(entry).values())))
     return text.getvalue()
 
 
@@ -78,6 +78,6 @@ def _time(entry: RecordEntry) -> str:
 
 
 def _cell(text: str) -> str:
-    """A spreadsheet computes what begins with one of these signs (OWASP, CSV injection)."""
+    """Returns a cell's text, quoted if a spreadsheet would take it for a formula (OWASP, CSV injection)."""
     text = printable(text)
     return f"'{text}" if text.lstrip().startswith(("=", "+", "-", "@")) else text

@@ -53,25 +53,25 @@ class Dataset:
     name: str
     path: Path
     mount_path: PurePosixPath = MOUNT_PATH_DEFAULT
-    """Where programs get the dataset. At another place an approved program may take the rows for files that it gives away."""
+    """Where programs get the dataset. At another path, an approved program could mistake it for files that it sends out."""
     nfs: bool = False
     """True if ``path`` has to be on a mounted NFS export whose server answers."""
     contact: str = ""
     owners: frozenset[str] = frozenset()
-    """Accounts, in lower case."""
+    """Lists the approved owners' accounts, in lower case."""
     images: frozenset[str] = frozenset()
-    """Digests of the images that may run as they were built."""
+    """Lists the digests of the images that may run as they were built."""
     signers: tuple[ImageSigner, ...] = ()
     connect_to: frozenset[str] = frozenset()
-    """Workloads, as ``namespace/name``."""
+    """Lists the workloads that programs may connect to, as ``namespace/name``."""
     databases: frozenset[DatabaseAddress] = frozenset()
     allow: frozenset[Permission] = frozenset()
     variables: frozenset[str] = frozenset()
-    """Environment variables that a template may set to any value."""
+    """A template may set these environment variables to any value."""
 
     def workloads_in(self, namespace: str) -> frozenset[str]:
         """Returns the names of the workloads that a program of ``namespace`` may connect to."""
-        return frozenset(one.partition("/")[2] for one in self.connect_to if one.partition("/")[0] == namespace)
+        return frozenset(workload.partition("/")[2] for workload in self.connect_to if workload.partition("/")[0] == namespace)
 
     @property
     def destinations(self) -> list[str]:
@@ -82,7 +82,9 @@ class Dataset:
     def words(self) -> str:
         """Returns the rules as sentences for the record."""
         signed = [f"any image signed by {signer.words}" for signer in self.signers]
-        allowed = [PERMISSION_WORDS[one] for one in sorted(self.allow)] + [f"set {name}" for name in sorted(self.variables)]
+        allowed = [PERMISSION_WORDS[permission] for permission in sorted(self.allow)] + [
+            f"set {name}" for name in sorted(self.variables)
+        ]
         return (
             f"Folder: {self.path}. Programs get it at: {self.mount_path}. Owners: {', '.join(sorted(self.owners)) or 'none'}. "
             f"Images: {', '.join([*sorted(self.images), *signed]) or 'only those approved one by one'}. "

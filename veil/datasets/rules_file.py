@@ -1,4 +1,4 @@
-"""Reads the operator's file of datasets. One error makes the whole file invalid: half of the rules may be wider than all."""
+"""Reads the operator's file of datasets. One error makes the whole file invalid: a part of the rules may allow more than all."""
 
 import re
 import stat
@@ -29,8 +29,8 @@ _WORKLOAD = re.compile(f"{_LABEL}/{_LABEL}")
 _MISSING = {"path": ": name the folder with the data, or for a database one with a file that has its address and login"}
 
 
-def _text(pattern: str, what: str) -> dict[str, Any]:
-    return {"type": "string", "pattern": rf"^(?:{pattern})\Z", "description": what}
+def _text(pattern: str, description: str) -> dict[str, Any]:
+    return {"type": "string", "pattern": rf"^(?:{pattern})\Z", "description": description}
 
 
 def _list(item: dict[str, Any]) -> dict[str, Any]:
@@ -47,7 +47,7 @@ _FIELDS = {
     "images": _list(_text(r"([^@\s]+@)?sha256:[0-9a-f]{64}", "a digest: sha256:… or IMAGE@sha256:…")),
     "signers": _list(_text(r"[^\x00-\x1f]+", "the path of a signer's file")),
     "connectTo": _list({"type": "string", "description": "a workload as NAMESPACE/NAME, or a database as ADDRESS:PORT"}),
-    "allow": _list({"enum": [one.value for one in Permission], "description": f"one of {', '.join(Permission)}"}),
+    "allow": _list({"enum": [permission.value for permission in Permission], "description": f"one of {', '.join(Permission)}"}),
     "variables": _list(_text("[A-Za-z_][A-Za-z0-9_]*", "the name of an environment variable")),
 }
 
@@ -77,8 +77,8 @@ SCHEMA: dict[str, Any] = {
 def read_content(path: Path, *, required: bool) -> bytes:
     """Returns the file's bytes; none for a missing file that is not ``required``. Blocks. Raises ManifestInvalid."""
     try:
-        found = path.stat()
-        if stat.S_ISREG(found.st_mode) and not found.st_mode & stat.S_IWOTH:
+        file_stat = path.stat()
+        if stat.S_ISREG(file_stat.st_mode) and not file_stat.st_mode & stat.S_IWOTH:
             with path.open("rb") as file:
                 return file.read(MANIFEST_MAX_BYTES + 1)
         problem = "must be a regular file that other users cannot write"
@@ -91,17 +91,19 @@ def read_content(path: Path, *, required: bool) -> bytes:
 
 def datasets_in(content: bytes, path: Path) -> dict[str, Dataset]:
     """Returns the datasets in the ``content`` of the file at ``path``. Reads the signers' files. Raises ManifestInvalid."""
-    found = documents(content, str(path))
-    if not found:
+    parsed = documents(content, str(path))
+    if not parsed:
         return {}
-    from jsonschema import Draft202012Validator  # most nodes have no datasets, and keep its memory
+    from jsonschema import Draft202012Validator  # imported late to save memory: most nodes have no datasets
 
-    located = found[0]
-    errors = [other.error((), "the file may have only one document") for other in found[1:]]
+    located = parsed[0]
+    errors = [other.error((), "the file may have only one document") for other in parsed[1:]]
     value = _as_written(located)
-    errors += [one for error in Draft202012Validator(SCHEMA).iter_errors(value) for one in _explained(error, located)]
-    datasets = {} if errors else {name: _dataset(name, said, located, errors) for name, said in value["datasets"].items()}
-    if (owners := sum(len(one.owners) for one in datasets.values())) > APPROVED_OWNERS_MAX:
+    errors += [
+        field_error for error in Draft202012Validator(SCHEMA).iter_errors(value) for field_error in _explained(error, located)
+    ]
+    datasets = {} if errors else {name: _dataset(name, fields, located, errors) for name, fields in value["datasets"].items()}
+    if (owners := sum(len(dataset.owners) for dataset in datasets.values())) > APPROVED_OWNERS_MAX:
         errors.append(located.error(("datasets",), f"{owners} owners in all, APPROVED_OWNERS_MAX is {APPROVED_OWNERS_MAX}"))
     if errors:
         raise ManifestInvalid(sorted(set(errors), key=lambda error: (error.line, error.message)), hint=_HINT)
@@ -109,13 +111,13 @@ def datasets_in(content: bytes, path: Path) -> dict[str, Dataset]:
 
 
 def _as_written(located: Located) -> Any:
-    """YAML reads an account or a telephone number without quotes as a number; the file has no numbers."""
+    """Returns the document with numbers as their typed text. YAML reads an unquoted account or telephone number as a number."""
 
     def written(value: Any, path: tuple[str | int, ...]) -> Any:
         if isinstance(value, dict):
-            return {key: written(one, (*path, key)) for key, one in value.items()}
+            return {key: written(item, (*path, key)) for key, item in value.items()}
         if isinstance(value, list):
-            return [written(one, (*path, index)) for index, one in enumerate(value)]
+            return [written(item, (*path, index)) for index, item in enumerate(value)]
         return value if isinstance(value, bool) else located.typed.get(path, value)
 
     return written(located.value, ())
@@ -124,46 +126,46 @@ def _as_written(located: Located) -> Any:
 def _explained(error: "ValidationError", located: Located) -> Iterator[FieldError]:
     path = tuple(error.absolute_path)
     schema: Any = error.schema
-    given: Any = error.instance
+    value: Any = error.instance
     if error.validator == "additionalProperties":
-        for key in given.keys() - schema["properties"].keys():
+        for key in value.keys() - schema["properties"].keys():
             yield located.error((*path, key), f"unknown field; the fields are {', '.join(schema['properties'])}")
     elif error.validator == "required":
         yield from (
-            located.error(path, f"{key} is missing{_MISSING.get(key, '')}") for key in schema["required"] if key not in given
+            located.error(path, f"{key} is missing{_MISSING.get(key, '')}") for key in schema["required"] if key not in value
         )
     else:
-        yield located.error((*path, given) if "propertyNames" in error.schema_path else path, f"must be {schema['description']}")
+        yield located.error((*path, value) if "propertyNames" in error.schema_path else path, f"must be {schema['description']}")
 
 
-def _dataset(name: str, said: dict[str, Any], located: Located, errors: list[FieldError]) -> Dataset:
-    """Adds to ``errors`` what a schema cannot check."""
-    if len(said["contact"].encode()) > CONTACT_MAX_BYTES:
+def _dataset(name: str, fields: dict[str, Any], located: Located, errors: list[FieldError]) -> Dataset:
+    """Returns one dataset, and adds to ``errors`` the faults that a schema cannot check."""
+    if len(fields["contact"].encode()) > CONTACT_MAX_BYTES:
         errors.append(located.error(("datasets", name, "contact"), f"is longer than CONTACT_MAX_BYTES={CONTACT_MAX_BYTES}"))
     signers: list[ImageSigner] = []
-    for index, file in enumerate(said.get("signers", ())):
+    for index, file in enumerate(fields.get("signers", ())):
         try:
             signers.append(read_signer(Path(located.file).parent / file))
         except ConfigInvalid as error:
             errors.append(located.error(("datasets", name, "signers", index), error.message))
-    workloads = frozenset(filter(_WORKLOAD.fullmatch, said.get("connectTo", ())))
+    workloads = frozenset(filter(_WORKLOAD.fullmatch, fields.get("connectTo", ())))
     databases: set[DatabaseAddress] = set()
-    for index, text in enumerate(said.get("connectTo", ())):
+    for index, text in enumerate(fields.get("connectTo", ())):
         try:
             databases |= set() if text in workloads else {database_address(text)}
         except ValueError as error:
             errors.append(located.error(("datasets", name, "connectTo", index), str(error)))
     return Dataset(
         name=name,
-        path=Path(said["path"]),
-        mount_path=PurePosixPath(said.get("mountPath", MOUNT_PATH_DEFAULT)),
-        nfs=said.get("nfs", False),
-        contact=str(said["contact"]),
-        owners=frozenset(owner.lower() for owner in said["owners"]),
-        images=frozenset(image.rpartition("@")[2] for image in said.get("images", ())),
+        path=Path(fields["path"]),
+        mount_path=PurePosixPath(fields.get("mountPath", MOUNT_PATH_DEFAULT)),
+        nfs=fields.get("nfs", False),
+        contact=str(fields["contact"]),
+        owners=frozenset(owner.lower() for owner in fields["owners"]),
+        images=frozenset(image.rpartition("@")[2] for image in fields.get("images", ())),
         signers=tuple(signers),
         connect_to=workloads,
         databases=frozenset(databases),
-        allow=frozenset(map(Permission, said.get("allow", ()))),
-        variables=frozenset(said.get("variables", ())),
+        allow=frozenset(map(Permission, fields.get("allow", ()))),
+        variables=frozenset(fields.get("variables", ())),
     )

@@ -1,4 +1,4 @@
-"""Follows the operator's rules and approvals while the node runs. Whatever cannot be read or recorded closes all datasets."""
+"""Follows the operator's rules and approvals while the node runs. If it cannot read or record them, all datasets close."""
 
 import asyncio
 import hashlib
@@ -36,7 +36,7 @@ _REMOVED = "The dataset is not offered: the file does not name it, or has an err
 
 
 class _Recorded(msgspec.Struct, frozen=True):
-    """What the record says last of a dataset's rules."""
+    """Holds the last recorded state of a dataset's rules and approvals."""
 
     words: str = _REMOVED
     approvals: str = ""
@@ -58,8 +58,8 @@ class DatasetFiles:
         """Returns the datasets by name. Blocks. Raises ManifestInvalid, ConfigInvalid, OSError."""
         datasets = datasets_in(read_content(self.rules, required=self._is_named), self.rules)
         approvals = self.approvals.all() if datasets else ()
-        terms = {name: _with_approvals(one, approvals) for name, one in datasets.items()}
-        if sum(len(one.dataset.owners) for one in terms.values()) > APPROVED_OWNERS_MAX:
+        terms = {name: _with_approvals(dataset, approvals) for name, dataset in datasets.items()}
+        if sum(len(entry.dataset.owners) for entry in terms.values()) > APPROVED_OWNERS_MAX:
             raise ConfigInvalid(
                 f"{self.rules} and the approvals name more than APPROVED_OWNERS_MAX={APPROVED_OWNERS_MAX} owners",
                 hint="remove one from the file, or with `veil dataset withdraw`",
@@ -74,7 +74,7 @@ class DatasetFiles:
 
     def requested(self, name: str, request: str) -> DatasetProgram:
         """Returns the program that waits under this id. Blocks. Raises NotFound, or ConfigInvalid if it cannot be approved."""
-        program = next((one.program for one in self.waiting.of(name) if one.program.id == request), None)
+        program = next((waiting.program for waiting in self.waiting.of(name) if waiting.program.id == request), None)
         if program is None:
             raise NotFound(f"no request {request} waits for dataset {name}", hint="`veil dataset list` shows the ids")
         if not program.digest:
@@ -85,8 +85,8 @@ class DatasetFiles:
 
 
 def _with_approvals(dataset: Dataset, approvals: Iterable[Approval]) -> DatasetTerms:
-    own = tuple(one for one in approvals if one.dataset == dataset.name)
-    return DatasetTerms(replace(dataset, owners=dataset.owners | {one.owner for one in own if one.owner}), own)
+    own = tuple(approval for approval in approvals if approval.dataset == dataset.name)
+    return DatasetTerms(replace(dataset, owners=dataset.owners | {approval.owner for approval in own if approval.owner}), own)
 
 
 def bypass(settings: NodeSettings, dataset: Dataset) -> str:
@@ -96,9 +96,9 @@ def bypass(settings: NodeSettings, dataset: Dataset) -> str:
     if "yes" in (settings.host_network, settings.host_pid):
         return "VEIL_HOST_NETWORK or VEIL_HOST_PID lets every workload watch the dataset's programs"
     guarded = (dataset.path, settings.directory, settings.directory / (settings.datasets or DEFAULT_FILE))
-    for given in settings.host_paths:
-        if any(given.is_relative_to(kept) or kept.is_relative_to(given) for kept in guarded):
-            return f"VEIL_HOST_PATHS gives {given} to every workload"
+    for host_path in settings.host_paths:
+        if any(host_path.is_relative_to(guarded_path) or guarded_path.is_relative_to(host_path) for guarded_path in guarded):
+            return f"VEIL_HOST_PATHS gives {host_path} to every workload"
     return ""
 
 
@@ -117,15 +117,15 @@ class DatasetSite:
 
     async def sync(self) -> bool:
         """Reads the files again. True if the terms have changed."""
-        read = await asyncio.to_thread(self._try_to_read)
-        if read == self._read:
+        result = await asyncio.to_thread(self._try_to_read)
+        if result == self._read:
             return False
         if self._read is not None:
             await asyncio.sleep(SETTLE_S)
-            read = await asyncio.to_thread(self._try_to_read)
-        before, (terms, problem) = (self.terms, self.problem), read
+            result = await asyncio.to_thread(self._try_to_read)
+        before, (terms, problem) = (self.terms, self.problem), result
         try:
-            terms, self._read = await asyncio.to_thread(self._record, terms, self._clock.now_s()), read
+            terms, self._read = await asyncio.to_thread(self._record, terms, self._clock.now_s()), result
         except (OSError, msgspec.DecodeError) as error:
             terms, problem, self._read = {}, f"the rules cannot be recorded in {self.files.folder}: {error}", None
         if problem and problem != self.problem:
@@ -152,14 +152,14 @@ class DatasetSite:
         """Records the rules that have changed, and returns ``terms`` with their revisions."""
         path = self.files.folder / "recorded.json"
         before = msgspec.json.decode(path.read_bytes(), type=dict[str, _Recorded]) if path.exists() else {}
-        now = {}
+        after = {}
         for name in sorted({*before, *terms}):
-            last, one = before.get(name, _Recorded()), terms.get(name)
-            words = one.dataset.words if one else _REMOVED
-            approvals = hashlib.sha256(msgspec.json.encode(one.approvals if one else ())).hexdigest()
+            last, entry = before.get(name, _Recorded()), terms.get(name)
+            words = entry.dataset.words if entry else _REMOVED
+            approvals = hashlib.sha256(msgspec.json.encode(entry.approvals if entry else ())).hexdigest()
             if words != last.words:
                 self.files.record.add(RecordEntry(event=RecordEvent.RULES, dataset=name, detail=words), now_s)
-            now[name] = _Recorded(words, approvals, last.revision + ((words, approvals) != (last.words, last.approvals)))
-        if now != before:
-            replace_file(path, msgspec.json.encode(now))
-        return {name: DatasetTerms(one.dataset, one.approvals, now[name].revision) for name, one in terms.items()}
+            after[name] = _Recorded(words, approvals, last.revision + ((words, approvals) != (last.words, last.approvals)))
+        if after != before:
+            replace_file(path, msgspec.json.encode(after))
+        return {name: DatasetTerms(entry.dataset, entry.approvals, after[name].revision) for name, entry in terms.items()}
