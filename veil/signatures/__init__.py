@@ -1,1 +1,1 @@
-"""Signed images: the node fetches an image's signatures with its own registry client, and cosign verifies them offline."""
+"""Verifies signed images. The node fetches their signatures with its own registry client, and cosign verifies them offline."""

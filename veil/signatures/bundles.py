@@ -14,13 +14,16 @@ from typing import Any, NamedTuple
 
 BUNDLE_TYPE = "application/vnd.dev.sigstore.bundle"
 SIGNS_IMAGE = "https://sigstore.dev/cosign/sign/v1"
-"""The predicate of `cosign sign`. An attestation of the same signer says something else, perhaps that the image is unsafe."""
+"""`cosign sign` writes this predicate.
+
+An attestation of the same signer says something else, perhaps that the image is unsafe.
+"""
 
 MALFORMED = (ValueError, KeyError, TypeError, AttributeError, RecursionError)
 
 _SIGNS_IMAGE_BY_TAG = "cosign container image signature"
 _BUNDLE_FIELDS = {"mediaType", "verificationMaterial", "dsseEnvelope"}
-_NOTE = "dev.sigstore.cosign/"
+_ANNOTATION_PREFIX = "dev.sigstore.cosign/"
 
 
 class SignatureBundle(NamedTuple):
@@ -33,7 +36,7 @@ class SignatureBundle(NamedTuple):
 def referring_bundle(content: bytes) -> SignatureBundle | None:
     """Returns the bundle if its statement is that of `cosign sign`: cosign 3.0.4 verifies one of any predicate.
 
-    A file with further fields is none: cosign could read it in its older format, which may bring its own key.
+    A file with further fields is rejected: cosign could read it in its older format, which may bring its own key.
     """
     try:
         bundle = json.loads(content)
@@ -48,15 +51,15 @@ def referring_bundle(content: bytes) -> SignatureBundle | None:
 def tagged_bundle(layer: Mapping[str, Any], payload: bytes, digest: str) -> SignatureBundle | None:
     """Returns the signature in a layer of a ``.sig`` manifest, if its payload says that it signs the image ``digest``."""
     try:
-        claim, notes = json.loads(payload)["critical"], layer["annotations"]
+        claim, annotations = json.loads(payload)["critical"], layer["annotations"]
         if (claim["type"], claim["image"]["docker-manifest-digest"]) != (_SIGNS_IMAGE_BY_TAG, digest):
             return None
         bundle = {
             "mediaType": f"{BUNDLE_TYPE}+json;version=0.1",  # the version in which a log's promise needs no proof beside it
-            "verificationMaterial": _material(notes),
+            "verificationMaterial": _material(annotations),
             "messageSignature": {
                 "messageDigest": {"algorithm": "SHA2_256", "digest": _base64(hashlib.sha256(payload).digest())},
-                "signature": notes["dev.cosignproject.cosign/signature"],
+                "signature": annotations["dev.cosignproject.cosign/signature"],
             },
         }
     except MALFORMED:
@@ -64,14 +67,14 @@ def tagged_bundle(layer: Mapping[str, Any], payload: bytes, digest: str) -> Sign
     return SignatureBundle(json.dumps(bundle).encode(), payload)
 
 
-def _material(notes: Mapping[str, str]) -> dict[str, Any]:
-    if not (certificate := notes.get(f"{_NOTE}certificate")):
+def _material(annotations: Mapping[str, str]) -> dict[str, Any]:
+    if not (certificate := annotations.get(f"{_ANNOTATION_PREFIX}certificate")):
         return {"publicKey": {"hint": ""}}
     der = ssl.PEM_cert_to_DER_cert(certificate.strip())
     material: dict[str, Any] = {"x509CertificateChain": {"certificates": [{"rawBytes": _base64(der)}]}}
-    if entry := notes.get(f"{_NOTE}bundle"):
+    if entry := annotations.get(f"{_ANNOTATION_PREFIX}bundle"):
         material["tlogEntries"] = [_log_entry(json.loads(entry))]
-    if stamp := notes.get(f"{_NOTE}rfc3161timestamp"):
+    if stamp := annotations.get(f"{_ANNOTATION_PREFIX}rfc3161timestamp"):
         stamps = [{"signedTimestamp": json.loads(stamp)["SignedRFC3161Timestamp"]}]
         material["timestampVerificationData"] = {"rfc3161Timestamps": stamps}
     return material

@@ -30,7 +30,7 @@ PACKAGED = Path(sys.prefix, "libexec", "veil", "cosign")
 INSTALL = f"install cosign {'.'.join(map(str, LEAST_VERSION))} or later in the node's PATH"
 
 _NO_AUTHORITIES = b'{"mediaType":"application/vnd.dev.sigstore.trustedroot+json;version=0.1"}'
-"""The trusted root for a key. Without one, cosign would download sigstore's."""
+"""A key is verified with this empty trusted root. Without one, cosign would download sigstore's."""
 
 
 class Cosign:
@@ -39,22 +39,22 @@ class Cosign:
     def __init__(self, path: str | None = None) -> None:
         self._path = path
         self._name = str(PACKAGED) if path is None and PACKAGED.exists() else "cosign"
-        self._fit: str | None = None
-        """The program whose version was found new enough."""
+        self._checked_program: str | None = None
+        """Holds the path of the program, once its version was found new enough."""
 
     async def problem(self) -> str:
         """Returns why this node cannot verify signatures; empty if it can."""
         if (program := shutil.which(self._name, path=self._path)) is None:
             return "cosign is not installed"
-        if program != self._fit:
+        if program != self._checked_program:
             try:
-                _, said = await _run([program, "version"], Path("/"))
+                _, output = await _run([program, "version"], Path("/"))
             except RuntimeFailed as error:
                 return error.message
-            found = re.search(r"GitVersion:\s+v?(\d+)\.(\d+)\.(\d+)", said)
-            if found is None or tuple(map(int, found.groups())) < LEAST_VERSION:
-                return f"cosign is too old ({'.'.join(found.groups()) if found else 'unknown version'})"
-            self._fit = program
+            version = re.search(r"GitVersion:\s+v?(\d+)\.(\d+)\.(\d+)", output)
+            if version is None or tuple(map(int, version.groups())) < LEAST_VERSION:
+                return f"cosign is too old ({'.'.join(version.groups()) if version else 'unknown version'})"
+            self._checked_program = program
         return ""
 
     async def verifies(self, stored: StoredSignatures, signer: ImageSigner) -> bool:
@@ -62,15 +62,15 @@ class Cosign:
 
         Call it once :meth:`problem` has found none. Raises RuntimeFailed if cosign gives no answer, and OSError.
         """
-        assert self._fit is not None
+        assert self._checked_program is not None
         with tempfile.TemporaryDirectory(prefix="veil-cosign-") as name:
             folder = Path(name)
             for command in await asyncio.to_thread(_prepared, folder, stored, signer):
-                code, said = await _run([self._fit, *command], folder)
+                code, output = await _run([self._checked_program, *command], folder)
                 if code == 0:
                     return True
-                words = said.strip().rpartition("\n")[2][:WORDS_MAX_CHARS]
-                log.info("a signature of %s is not that of %s: %r", stored.digest, signer.name, words)
+                last_line = output.strip().rpartition("\n")[2][:WORDS_MAX_CHARS]
+                log.info("a signature of %s is not that of %s: %r", stored.digest, signer.name, last_line)
         return False
 
 
@@ -97,12 +97,14 @@ def _prepared(folder: Path, stored: StoredSignatures, signer: ImageSigner) -> li
     (folder / "root.json").write_bytes(signer.trusted_root or _NO_AUTHORITIES)
     (folder / "signer.pub").write_text(signer.key)
     options, commands = signer_options(signer), []
-    about = [f"--digest={stored.digest.removeprefix('sha256:')}", "--digestAlg=sha256", f"--type={SIGNS_IMAGE}"]
+    attestation_options = [f"--digest={stored.digest.removeprefix('sha256:')}", "--digestAlg=sha256", f"--type={SIGNS_IMAGE}"]
     for number, bundle in enumerate(stored.bundles):
         (folder / f"bundle-{number}.json").write_bytes(bundle.content)
         (folder / f"payload-{number}").write_bytes(bundle.payload)
-        verb, what = ("verify-blob", [f"payload-{number}"]) if bundle.payload else ("verify-blob-attestation", about)
-        commands.append([verb, *options, f"--bundle=bundle-{number}.json", *what])
+        verb, arguments = (
+            ("verify-blob", [f"payload-{number}"]) if bundle.payload else ("verify-blob-attestation", attestation_options)
+        )
+        commands.append([verb, *options, f"--bundle=bundle-{number}.json", *arguments])
     return commands
 
 
@@ -120,9 +122,9 @@ async def _run(command: list[str], folder: Path) -> tuple[int, str]:
     except OSError as error:
         raise RuntimeFailed(f"cosign cannot be started: {error.strerror}", hint=INSTALL) from error
     try:
-        said, _ = await subprocesses.finish(process, deadline_s=RUN_MAX_S)
+        output, _ = await subprocesses.finish(process, deadline_s=RUN_MAX_S)
     except TimeoutError as error:
         raise RuntimeFailed(f"cosign did not answer within {RUN_MAX_S:.0f} s", hint="check the machine's load") from error
     if (code := await process.wait()) < 0:
         raise RuntimeFailed(f"cosign was ended by signal {-code}", hint="check the machine's memory")
-    return code, said.decode(errors="replace")
+    return code, output.decode(errors="replace")

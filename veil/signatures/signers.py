@@ -11,7 +11,7 @@ from veil.errors import ConfigInvalid
 from veil.wire.signers import IDENTITY_MAX_CHARS, REPOSITORY, key_fingerprint, workflow_repository, written_subject
 
 FILE_MAX_BYTES = 256 << 10
-"""The largest key, identity or trusted root. Sigstore's public root has some 7 KB."""
+"""How large a key, an identity or a trusted root may be. Sigstore's public root has some 7 KB."""
 
 _ROOT_TYPE = "application/vnd.dev.sigstore.trustedroot"
 _IDENTITY_FIELDS = ("issuer", "subject", "trustedRoot")
@@ -28,7 +28,7 @@ class ImageSigner:
     subject: str = ""
     trusted_root: bytes = field(default=b"", repr=False)
     caller: str = ""
-    """The repository that calls the GitHub workflow ``subject``; empty for the workflow's own."""
+    """Names the repository that calls the GitHub workflow ``subject``; empty for the workflow's own."""
 
     @property
     def repository(self) -> str:
@@ -75,7 +75,7 @@ def read_signer(path: Path) -> ImageSigner:
 
 def key_signer(name: str, path: Path) -> ImageSigner:
     """Returns the signer whose public key is in ``path``. Blocks. Raises ConfigInvalid."""
-    from cryptography.exceptions import UnsupportedAlgorithm  # most nodes have no signers, and keep its memory
+    from cryptography.exceptions import UnsupportedAlgorithm  # imported late to save memory: most nodes have no signers
     from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, load_pem_public_key
 
     content = _read(path)

@@ -38,11 +38,11 @@ class StoredSignatures:
     digest: str
     bundles: tuple[SignatureBundle, ...] = ()
     others: int = 0
-    """How many more are under the ``.sig`` tag, which name another digest or cannot be read."""
+    """How many further signatures under the ``.sig`` tag name another digest or cannot be read."""
 
 
 class _Trail:
-    """An ImageSource that notes the documents through which a name leads to this machine's manifest."""
+    """Wraps an ImageSource, and notes the documents through which a name leads to this machine's manifest."""
 
     def __init__(self, source: RegistrySource, root: bytes) -> None:
         self._source = source
@@ -62,7 +62,7 @@ class _Trail:
 async def signatures_of(source: RegistrySource, wanted: str, manifest: str) -> AsyncGenerator[StoredSignatures, None]:
     """Yields the signatures of ``manifest``, then of the indexes that lead to it from the tag or digest ``wanted``.
 
-    An index counts only if its own bytes name the manifest, so a tag that has moved lends nothing to the image that runs.
+    An index counts only if its own bytes name the manifest, so a tag that has moved gives no signature to the image that runs.
     Raises ImageUnavailable, DigestMismatch.
     """
     yield await _stored(source, manifest)
@@ -79,14 +79,16 @@ async def signatures_of(source: RegistrySource, wanted: str, manifest: str) -> A
 async def _stored(source: RegistrySource, digest: str) -> StoredSignatures:
     tag = digest.replace(":", "-")
     entries = _entries(await source.attached(f"{tag}.sig"), "layers")[-SIGNATURES_MAX:]
-    tagged = [one for entry in entries if (one := tagged_bundle(entry, await _content(source, entry), digest))]
-    listed = await source.referrers(digest) or await source.attached(tag)
-    referrers = [one for one in _entries(listed, "manifests") if _may_be_signature(one)]
+    tagged = [bundle for entry in entries if (bundle := tagged_bundle(entry, await _content(source, entry), digest))]
+    referrer_list = await source.referrers(digest) or await source.attached(tag)
+    referrers = [entry for entry in _entries(referrer_list, "manifests") if _may_be_signature(entry)]
     bundles: list[SignatureBundle] = []
     for referrer in referrers[:REFERRERS_MAX]:
         for layer in _entries(await _by_digest(source, referrer["digest"]), "layers")[:1]:
-            if str(layer.get("mediaType")).startswith(BUNDLE_TYPE) and (one := referring_bundle(await _content(source, layer))):
-                bundles.append(one)
+            if str(layer.get("mediaType")).startswith(BUNDLE_TYPE) and (
+                bundle := referring_bundle(await _content(source, layer))
+            ):
+                bundles.append(bundle)
         if len(bundles) == SIGNATURES_MAX:
             break
     return StoredSignatures(digest=digest, bundles=(*bundles, *tagged), others=len(entries) - len(tagged))
@@ -99,10 +101,10 @@ def _may_be_signature(referrer: dict[str, Any]) -> bool:
 def _entries(document: bytes | None, field: str) -> list[dict[str, Any]]:
     """Returns the descriptors in a document's list that are safe to ask a registry for."""
     try:
-        listed = [one for one in json.loads(document or b"")[field] if isinstance(one, dict)]
+        listed = [entry for entry in json.loads(document or b"")[field] if isinstance(entry, dict)]
     except MALFORMED:
         return []
-    return [one for one in listed if _DIGEST.fullmatch(str(one.get("digest"))) and isinstance(one.get("size"), int)]
+    return [entry for entry in listed if _DIGEST.fullmatch(str(entry.get("digest"))) and isinstance(entry.get("size"), int)]
 
 
 async def _by_digest(source: RegistrySource, digest: str) -> bytes | None:

@@ -8,7 +8,7 @@ from pathlib import Path
 from veil.signatures.signers import ImageSigner
 
 KEPT_MAX = 4096
-"""How many pairs of an image and a signer are remembered, an empty file each. Those that were used longest ago go first."""
+"""How many pairs of an image and a signer are remembered, each as an empty file. The least recently used go first."""
 
 
 class VerifiedImages:
@@ -25,15 +25,15 @@ class VerifiedImages:
         try:
             os.utime(path)
         except OSError:
-            return path.exists()  # a disk that cannot be written still knows
+            return path.exists()  # the file may exist on a disk that cannot be written
         return True
 
     def add(self, image: str, signer: ImageSigner) -> None:
-        """Blocks. Raises OSError."""
+        """Remembers that ``signer`` has signed ``image``. Blocks. Raises OSError."""
         self._folder.mkdir(parents=True, exist_ok=True, mode=0o700)
         self._path(image, signer).touch()
         if len(kept := list(self._folder.iterdir())) > KEPT_MAX:
-            for path in sorted(kept, key=lambda one: one.stat().st_mtime_ns)[:-KEPT_MAX]:
+            for path in sorted(kept, key=lambda file: file.stat().st_mtime_ns)[:-KEPT_MAX]:
                 path.unlink(missing_ok=True)
 
     def _path(self, image: str, signer: ImageSigner) -> Path:

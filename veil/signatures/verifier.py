@@ -29,8 +29,10 @@ AT_ONCE = 3
 
 ASK_AGAIN_S = 20.0
 ASK_AGAIN_MAX_S = 300.0
-"""How long a refusal holds before the registry is asked again, because the image may have been signed since: a quarter of the
-time for which it has been refused, within these bounds."""
+"""How long a refusal holds before the registry is asked again, because the image may have been signed since.
+
+The pause is a quarter of the time for which the image has been refused, between ASK_AGAIN_S and this.
+"""
 
 FORGET_S = 600.0
 """How long a refusal is kept that nobody asks for."""
@@ -42,11 +44,11 @@ class ImageToVerify(NamedTuple):
     image: str
     digest: str
     login: RegistryLogin | None = None
-    """The workload's own."""
+    """Holds the workload's own login, if it has one."""
     own: bool = False
     """True for a namespace of this node's operator, which has the operator's registries and logins."""
     namespace_id: NamespaceId = NO_NAMESPACE
-    """The namespace in whose turn it is verified."""
+    """The verification waits for a slot of this namespace."""
 
 
 class SignatureVerdict(NamedTuple):
@@ -88,7 +90,7 @@ class SignatureVerifier:
 
         An old refusal is returned while it is being checked again.
         """
-        if (verdict := self._at_hand(image, signers)) is not None:
+        if (verdict := self._verdict_without_registry(image, signers)) is not None:
             return verdict
         question = image, signers
         since_s, verdict = self._verdicts.get(question, (float("-inf"), None))
@@ -101,7 +103,7 @@ class SignatureVerifier:
 
     async def verify(self, image: ImageToVerify, signers: tuple[ImageSigner, ...]) -> SignatureVerdict:
         """Returns the verdict; asks the registry unless the image has passed before."""
-        if (verdict := self._at_hand(image, signers)) is not None:
+        if (verdict := self._verdict_without_registry(image, signers)) is not None:
             return verdict
         try:
             async with self._slots.taken(image.namespace_id, at_most_s=VERIFY_MAX_S):
@@ -125,14 +127,14 @@ class SignatureVerifier:
         running = list(self._running.values())
         await cancel_and_wait(*running)
 
-    def _at_hand(self, image: ImageToVerify, signers: tuple[ImageSigner, ...]) -> SignatureVerdict | None:
+    def _verdict_without_registry(self, image: ImageToVerify, signers: tuple[ImageSigner, ...]) -> SignatureVerdict | None:
         try:
             reference, pinned = parse_reference(image.image), _pinned(image)
         except ImageUnavailable:
             return SignatureVerdict(None, "it has no digest here")
         if not has_registry(reference):
             return SignatureVerdict(None, "it is on no registry, where its signatures would be")
-        return next((SignatureVerdict(one) for one in signers if self._verified.has(pinned, one)), None)
+        return next((SignatureVerdict(signer) for signer in signers if self._verified.has(pinned, signer)), None)
 
     async def _answer(self, question: _Question) -> None:
         try:
@@ -143,18 +145,20 @@ class SignatureVerifier:
         finally:
             del self._running[question]
         now_s = self._clock.monotonic_s()
-        self._verdicts = {one: found for one, found in self._verdicts.items() if now_s - found[0] < FORGET_S}
+        self._verdicts = {
+            asked: timed_verdict for asked, timed_verdict in self._verdicts.items() if now_s - timed_verdict[0] < FORGET_S
+        }
         self._verdicts[question] = now_s, verdict
-        self._first_verdict_s = {one: self._first_verdict_s.get(one, now_s) for one in self._verdicts}
+        self._first_verdict_s = {asked: self._first_verdict_s.get(asked, now_s) for asked in self._verdicts}
 
     async def _ask_registry(self, image: ImageToVerify, signers: tuple[ImageSigner, ...]) -> SignatureVerdict:
         reference, count = parse_reference(image.image), 0
         login = await asyncio.to_thread(self._registries.login, image.login, reference, trusted=image.own)
         async with (
             self._registries.source(reference, login, trusted=image.own) as source,
-            aclosing(signatures_of(source, reference.wanted, image.digest)) as found,
+            aclosing(signatures_of(source, reference.wanted, image.digest)) as all_stored,
         ):
-            async for stored in found:
+            async for stored in all_stored:
                 count += len(stored.bundles) + stored.others
                 for signer in signers:
                     if await self._cosign.verifies(stored, signer):
