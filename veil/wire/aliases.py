@@ -3,8 +3,9 @@
 An alias is a valid name of every kind, so the registry, coordinators and the committee treat it as any other. It is its own
 alias: a node without the key can still address the object by it.
 
-A host gets no key, only :data:`Aliases`. Scaling a StatefulSet adds claims and seals nothing again, so an alias is derived in two
-steps: the key gives a secret for the name without its final number, and that secret gives the alias of each number.
+A *host*, the node that runs a replica, gets no key, only :data:`Aliases`. Scaling a StatefulSet adds claims and seals nothing
+again, so an alias is derived in two steps: the key gives a secret for the name without its final number, and that secret gives
+the alias of each number.
 """
 
 import hmac
@@ -24,7 +25,10 @@ from veil.wire.objects import Body, Resources
 FINGERPRINT_BYTES = 16
 
 Aliases = Mapping[str, str]
-"""What a host is told: aliases by ``Kind/name``, and secrets for numbered names by ``Kind/stem-*``. Empty for public names."""
+"""Holds what the node of a replica gets: aliases by ``Kind/name``, and secrets for numbered names by ``Kind/stem-*``.
+
+It is empty for public names.
+"""
 
 _ALIAS = re.compile(r"x-[a-z2-7]{26}")
 _NUMBER = re.compile(r"-[0-9]+\Z")
@@ -32,18 +36,18 @@ _NUMBER = re.compile(r"-[0-9]+\Z")
 
 @dataclass(frozen=True, slots=True)
 class NameKey:
-    """The key to the names of one namespace."""
+    """Holds the key to the names of one namespace."""
 
     secret: Secret
 
     @property
     def fingerprint(self) -> bytes:
-        """The Namespace's envelope has it, so that no node can pass off another key."""
+        """Returns the key's fingerprint. The Namespace's envelope has it, so that no node can pass off another key."""
         return self._derive("fingerprint")[:FINGERPRINT_BYTES]
 
     @property
     def content_key(self) -> Secret:
-        """Seals the names and labels of the namespace's objects."""
+        """Returns the key that seals the names and labels of the namespace's objects."""
         return Secret(self._derive("contents"))
 
     def alias(self, kind: str, name: str) -> str:

@@ -1,9 +1,9 @@
-"""The state channel carries changes of a namespace's objects that count without a transaction of their own.
+"""Defines the messages of the state channel, in which changes to objects take effect without a transaction of their own.
 
 See :mod:`veil.channel`.
 
-An update is one step of a namespace's ledger. It names the ledger's whole state after it by a digest, so that the newest update
-proves all objects, whatever their age.
+A namespace's *ledger* holds its objects that are ahead of the chain. An update is one step of that ledger. It names the ledger's
+whole state after it by a digest, so that the newest update proves all objects, whatever their age.
 """
 
 from typing import Annotated
@@ -30,10 +30,10 @@ NAMESPACES_MAX = 16_384
 """How many ledgers one list may have."""
 
 EVERY_BLOCK = 2**63 - 1
-"""The ``template_block`` of a deletion that also holds against lower generations which later blocks bring."""
+"""A deletion has this ``template_block`` if it also overrides lower generations that later blocks bring."""
 
 Signature = Annotated[bytes, Meta(min_length=65, max_length=65)]
-"""An account's (r, s, v) over an EIP-712 message."""
+"""Holds an account's (r, s, v) over an EIP-712 message."""
 
 Kind = Annotated[int, Meta(ge=2, le=31)]
 """An object's kind as the registry's generic path accepts it, and so also a kind of a later release.
@@ -42,7 +42,8 @@ A Namespace itself is on the chain alone.
 """
 
 OWN_FUNCTIONS = range(7, 10)
-"""Kinds that are no objects to the registry: a Node, the ClusterPolicy, a KeyEpoch."""
+"""These kinds have functions of their own in the registry, and are no objects to it: a Node, the ClusterPolicy, a KeyEpoch.
+"""
 
 
 class Row(Message, frozen=True, tag="veil/channel-row.1"):
@@ -54,10 +55,10 @@ class Row(Message, frozen=True, tag="veil/channel-row.1"):
     envelope: Annotated[bytes, Meta(max_length=ENVELOPE_MAX_BYTES)]
     """The object's envelope; empty when it is deleted. The chain may still have it."""
     template_generation: UInt
-    """The generation in which anything but replicas and labels last changed, be it on the chain."""
+    """The generation in which anything but replicas and labels last changed, in the channel or on the chain."""
     template_block: UInt
     template_seed: OptionalDigest
-    """What the order of a round's candidates is drawn from."""
+    """The order of a round's candidates is drawn from this seed."""
 
     def __post_init__(self) -> None:
         if self.kind in OWN_FUNCTIONS:
@@ -72,16 +73,16 @@ class Update(Message, frozen=True, tag="veil/channel-update.1"):
     before: OptionalDigest
     """Digest of the update before; empty for the first."""
     block: UInt
-    """The chain's newest block when it was written: as of it the writer's rights and the home nodes count."""
+    """The chain's newest block when the update was written. The writer's rights and the home nodes count as of this block."""
     rows: Annotated[tuple[Row, ...], Meta(max_length=ROWS_MAX)]
     dropped: Annotated[tuple[tuple[Kind, Bytes32], ...], Meta(max_length=ROWS_MAX)]
-    """Deleted objects that a ledger with many forgets."""
+    """The deleted objects that the ledger forgets in this step, because it has many."""
     state: Bytes32
     """Digest of the ledger after it."""
 
 
 class Attested(Message, frozen=True, tag="veil/channel-attested.1"):
-    """Holds an update, its writer's signature, and the home nodes' receipts so far. With those of a majority it counts."""
+    """Holds an update, its writer's signature, and the home nodes' receipts so far. A majority of receipts makes it count."""
 
     update: Update
     signature: Signature
@@ -95,11 +96,11 @@ class ReceiptAnswer(Message, frozen=True, tag="veil/channel-verdict.1"):
     reason: Annotated[str, Meta(max_length=32)] = ""
     message: Annotated[str, Meta(max_length=500)] = ""
     instead: Attested | None = None
-    """Another update for which it gave its receipt under this number, or the newest one that it knows."""
+    """Another update for which the home node has given its receipt under this number, or the newest one that it knows."""
 
 
 class LedgerHead(Message, frozen=True, tag="veil/channel-head.1"):
-    """Says where one ledger ends. It is a leaf under an anchor."""
+    """Says where one ledger ends. An anchor, which records the ledgers on the chain, has it as a leaf."""
 
     namespace: NamespaceField
     number: UInt
@@ -133,7 +134,7 @@ class LedgerAnswer(Message, frozen=True, tag="veil/channel-ledger-answer.1"):
     head: Attested | None
     """The ledger's newest update; None when this node has no ledger of that namespace."""
     floor: UInt = 0
-    """Generations up to this one belonged to objects that are not in the ledger any more."""
+    """Generations up to this one belonged to objects that the ledger has dropped."""
     rows: Annotated[tuple[Row, ...], Meta(max_length=PAGE_ROWS)] = ()
     more: bool = False
 

@@ -32,10 +32,10 @@ class ClaimAddress(Message, frozen=True, tag="veil/claim-address.1"):
 
     namespace: _Name
     owner: _Name
-    """The name of that claim or StatefulSet."""
+    """Names that claim or StatefulSet."""
     uid: Bytes16
     volume: _Name = ""
-    """Empty for a PersistentVolumeClaim."""
+    """Names the StatefulSet's volume; empty for a PersistentVolumeClaim."""
     replica: Index = 0
 
     @property
@@ -91,7 +91,7 @@ def address_in(claim: Envelope, name: str = "") -> ClaimAddress:
 
 
 def sealed_size(node: PeerId, size_bytes: int) -> bytes:
-    """Returns a claim's size for its node alone."""
+    """Returns a claim's size, sealed so that only its node can read it."""
     return seal(node, min(size_bytes, 2**63 - 1).to_bytes(8, "big"))
 
 

@@ -4,7 +4,7 @@ A message is a frozen struct, written as CBOR in deterministic encoding (RFC 894
 version (``veil/open.1``). Decoding refuses whatever would not be encoded to the same bytes again: one value has one digest.
 
 * A :class:`Message` is an array ``[tag, field, …]``: a change of fields needs a new tag.
-* An :class:`ExtensibleMessage` is ``[tag, {name: value}]``: it takes new fields under the tag that it has.
+* An :class:`ExtensibleMessage` is ``[tag, {name: value}]``: it can get new fields without a new tag.
 """
 
 import hashlib
@@ -21,13 +21,13 @@ from veil.errors import LimitExceeded, WireInvalid
 from veil.types import Digest
 
 MESSAGE_MAX_BYTES = 4 * 1024 * 1024
-"""The largest message; what is larger travels as a blob."""
+"""How large a message may be. Larger contents travel as blobs."""
 
 MUST_UNDERSTAND = "!"
-"""The first character of the name of a field that no reader may ignore."""
+"""No reader may ignore a field whose name begins with this character."""
 
 Fields = dict[str, Any]
-"""The fields of an :class:`ExtensibleMessage` by name, as CBOR has them."""
+"""Holds the fields of an :class:`ExtensibleMessage` by name, as CBOR has them."""
 
 _MALFORMED = (msgspec.ValidationError, cbor2.CBORError, ValueError, TypeError, OverflowError, RecursionError)
 
@@ -53,10 +53,10 @@ class ExtensibleMessage(Message, frozen=True, array_like=False, kw_only=True):
     """
 
     RELEASED: ClassVar[tuple[type[ReleasedForm], ...]] = ()
-    """The forms that :func:`decode` also reads as this message."""
+    """:func:`decode` also reads these forms as this message."""
 
     unknown: dict[str, bytes] = {}
-    """The fields of later versions by name, each as its canonical bytes."""
+    """Keeps the fields of later versions by name, each as its canonical bytes."""
 
 
 M = TypeVar("M", bound=Message)
@@ -81,10 +81,10 @@ def decode(data: bytes, kind: type[M], *, max_bytes: int = MESSAGE_MAX_BYTES) ->
     try:
         value: Any = cbor2.load(io.BytesIO(data))
         if not issubclass(kind, ExtensibleMessage):
-            return _exactly(data, value, kind)
+            return _convert_canonical(data, value, kind)
         if (form := _released_form(value, kind)) is not None:
-            return _converted(_exactly(data, value, form).present_fields(), kind)
-        return _exactly(data, _sorted_out(_tagged_fields(data, value, kind), kind), kind)
+            return _converted(_convert_canonical(data, value, form).present_fields(), kind)
+        return _convert_canonical(data, _separate_unknown(_tagged_fields(data, value, kind), kind), kind)
     except _MALFORMED as error:
         raise WireInvalid(f"{kind.__name__}: {error}") from error
 
@@ -92,7 +92,7 @@ def decode(data: bytes, kind: type[M], *, max_bytes: int = MESSAGE_MAX_BYTES) ->
 def decode_one_of(data: bytes, usual: type[M], *others: type[M]) -> M:
     """Returns one of ``others`` if ``data`` begins with its tag, and else what :func:`decode` makes of it as a ``usual``."""
     # The head of an array of up to 23 items is one byte.
-    return decode(data, next((one for one in others if data.startswith(canonical(one.__struct_config__.tag), 1)), usual))
+    return decode(data, next((kind for kind in others if data.startswith(canonical(kind.__struct_config__.tag), 1)), usual))
 
 
 def fields_of(data: bytes, kind: type[ExtensibleMessage]) -> Fields:
@@ -124,7 +124,7 @@ def digest(message: Message) -> Digest:
     return sha256(encode(message))
 
 
-def _exactly(data: bytes, value: Any, kind: type[M]) -> M:
+def _convert_canonical(data: bytes, value: Any, kind: type[M]) -> M:
     message = _converted(value, kind)
     if encode(message) != data:
         raise ValueError("not in canonical encoding")
@@ -202,33 +202,33 @@ def _require_plain(value: Any, *, most: int) -> None:
     No type checks the fields of later versions. CBOR's shared references let a few bytes stand for billions of values, so the
     walk ends after ``most``: every value that is written out takes a byte.
     """
-    waiting = [value]
-    for one in waiting:
-        if isinstance(one, dict) and all(isinstance(key, str) for key in one):
-            waiting += one.values()
-        elif isinstance(one, list):
-            waiting += one
-        elif not (one is None or isinstance(one, (int, str, bytes))):
-            raise ValueError(f"this {type(one).__name__} cannot be part of a message")
-        if len(waiting) > most:
+    queue = [value]
+    for item in queue:
+        if isinstance(item, dict) and all(isinstance(key, str) for key in item):
+            queue += item.values()
+        elif isinstance(item, list):
+            queue += item
+        elif not (item is None or isinstance(item, (int, str, bytes))):
+            raise ValueError(f"this {type(item).__name__} cannot be part of a message")
+        if len(queue) > most:
             raise ValueError("not in canonical encoding")
 
 
-def _sorted_out(fields: Fields, kind: type[ExtensibleMessage]) -> Fields:
+def _separate_unknown(fields: Fields, kind: type[ExtensibleMessage]) -> Fields:
     """Returns ``fields`` with those that ``kind`` lacks under ``unknown``. Raises WireInvalid for one that must be understood."""
     known = _known(kind)
-    found: Fields = {"unknown": {}}
+    sorted_fields: Fields = {"unknown": {}}
     for name, value in fields.items():
         if name in known:
             group = known[name].default
             if isinstance(group, ExtensibleMessage) and isinstance(value, dict):
-                value = _sorted_out(value, type(group))
-            found[name] = value
+                value = _separate_unknown(value, type(group))
+            sorted_fields[name] = value
         elif name.startswith(MUST_UNDERSTAND):
             raise WireInvalid(
                 f"{kind.__name__}: veil {__version__} must not ignore the unknown field {name[1:64]!r}: update Veil here",
                 hint="`veil policy get` on an updated node shows the oldest version that the cluster allows",
             )
         else:
-            found["unknown"][name] = canonical(value)
-    return found
+            sorted_fields["unknown"][name] = canonical(value)
+    return sorted_fields

@@ -1,22 +1,22 @@
 """Lists each feature that older nodes lack, with the first release that has it.
 
-Code asks by the feature's name. It asks of the cluster's least version (:func:`veil.wire.policy.least_version_in`) where all
-nodes have to agree, and of one member's release (:func:`veil.wire.presence.knows`) where only that member has to take part.
+Code checks a feature by its name. It checks the cluster's least version (:func:`veil.wire.policy.least_version_in`) where all
+nodes have to agree, and one member's release (:func:`veil.wire.presence.knows`) where only that member has to take part.
 """
 
 import re
 from dataclasses import dataclass
 
 Release = tuple[int, int, int]
-"""A version of Veil that can be compared."""
+"""Holds a version of Veil as numbers that can be compared."""
 
 ANY_VERSION: Release = (0, 0, 0)
 
 
 def release_of(version: str) -> Release:
     """Returns ``version`` without what follows its three numbers; zeros for one that has none."""
-    found = re.match(r"(\d+)\.(\d+)\.(\d+)", version)
-    return (int(found[1]), int(found[2]), int(found[3])) if found else ANY_VERSION
+    match = re.match(r"(\d+)\.(\d+)\.(\d+)", version)
+    return (int(match[1]), int(match[2]), int(match[3])) if match else ANY_VERSION
 
 
 def version_text(release: Release) -> str:

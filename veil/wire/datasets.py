@@ -19,10 +19,10 @@ DATASET_NAME = r"^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$"
 """A dataset's name is a DNS label, as that of a volume is."""
 
 TAG_BYTES = 8
-"""The length of a dataset's digest and of an owner's tag: an account with another's tag takes 2^64 keys to find."""
+"""How long a dataset's digest and an owner's tag are. Finding an account with another's tag takes 2^64 keys."""
 
 DATASETS_PER_TEMPLATE_MAX = 4
-"""Each takes 9 of the envelope's 512 bytes."""
+"""Each dataset takes 9 of the envelope's 512 bytes."""
 
 DATASETS_PER_NODE_MAX = 6
 APPROVED_OWNERS_MAX = 16

@@ -26,10 +26,13 @@ TWIN_DEALERS = 3
 TWINS_TO_DECRYPT = 2
 """This many twin dealers have the seeds of all three pairs."""
 TWIN_RUNS = 1
-"""Twins play one run, and no other ceremony does. So this number of runs stands for twins, in terms and in outputs."""
+"""*Twins* are three dealers that deal in pairs.
+
+Only they make a single run, so this number of runs stands for twins, in terms and in outputs.
+"""
 
 ONE_DEALER = "one machine had the whole secret key during the ceremony, so all members trust that nobody kept a copy there"
-"""What an epoch of one dealer means, wherever it is shown."""
+"""This sentence says what members trust under an epoch of one dealer, wherever that is shown."""
 
 _HINT = "hold a new ceremony, and publish its directory unchanged"
 
@@ -70,7 +73,7 @@ class TwinKeyEpoch(KeyEpoch, frozen=True, tag="veil/twin-key-epoch.1"):
 
 
 SignedEpoch = JointKeyEpoch | TwinKeyEpoch
-"""An epoch of several dealers."""
+"""Stands for either kind of epoch of several dealers."""
 
 
 class ShareBoxes(Message, frozen=True, tag="veil/share-boxes.1"):
@@ -112,7 +115,7 @@ def dealers_to_decrypt(epoch: KeyEpoch) -> int:
 
 
 def joint_trust(runs: int) -> str:
-    """Returns what an epoch of several dealers means."""
+    """Returns the sentence that says what members trust under an epoch of several dealers."""
     if runs == TWIN_RUNS:
         return "any two of the three members can decrypt together; they dealt as twins, so none of them can have cheated alone"
     return (
@@ -122,7 +125,7 @@ def joint_trust(runs: int) -> str:
 
 
 def origin_fields(epoch: KeyEpoch) -> Obj:
-    """Returns who made the epoch and what that means, for users and programs. It has passed :func:`check_dealers`."""
+    """Returns who made the epoch and what that means, for users and programs. It must have passed :func:`check_dealers`."""
     if not isinstance(epoch, SignedEpoch):
         return {"madeBy": "OneDealer", "trust": ONE_DEALER}
     runs, kept, block, block_hash = TWIN_RUNS, 0, 0, b""  # twins pick no run; programs find the same fields

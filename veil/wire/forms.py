@@ -23,13 +23,17 @@ from veil.wire.released.envelope import STEERING_LABELS, EnvelopeV4
 from veil.wire.released.resources import ResourcesV1
 
 FIGURES_MAX_BYTES = 420
-"""What one container's figures take at most: four reserved ones, and eight quantities of 32 characters with their names."""
+"""How large one container's figures are at most: four reserved ones, and eight quantities of 32 characters with their names.
+"""
 
 GPU_WISH_MAX_BYTES = 240
-"""What a GpuWish takes at most: three texts of 64 characters with their names."""
+"""How many bytes a GpuWish takes at most: three texts of 64 characters with their names."""
 
 _SPARE_BYTES = 320
-"""Room for the names of fields and for ``data_bytes``, and 256 bytes more: CBOR writes a shorter filler's length in fewer."""
+"""Leaves room for the names of fields and for ``data_bytes``.
+
+It has 256 bytes more, because CBOR writes the length of a shorter filler in fewer bytes.
+"""
 
 
 def least_version_hint() -> str:

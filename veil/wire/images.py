@@ -1,4 +1,4 @@
-"""Has the messages about images: the list that a cluster allows, and the pieces that a holder fetches from a home node.
+"""Defines the messages about images: the list that a cluster allows, and the pieces that a holder fetches from a home node.
 
 The registry holds a Merkle root over the allowed manifests.
 """
@@ -24,7 +24,7 @@ IMAGES_MAX = 4096
 """How many manifests one list may have."""
 
 EVERY_IMAGE = Digest(bytes(32))
-"""The root that allows all images."""
+"""This root allows all images."""
 
 
 class ImageList(Message, frozen=True, tag="veil/image-list.1"):
@@ -38,7 +38,7 @@ class ImageList(Message, frozen=True, tag="veil/image-list.1"):
 
     def proof(self, manifest: bytes) -> tuple[Digest, ...]:
         """Returns the proof that ``manifest`` is in the list. Raises ValueError when it is not."""
-        return proof_of([image_leaf(one) for one in self.manifests], self.manifests.index(manifest))
+        return proof_of([image_leaf(listed) for listed in self.manifests], self.manifests.index(manifest))
 
     @property
     def names(self) -> list[str]:
@@ -64,10 +64,10 @@ class ImageList(Message, frozen=True, tag="veil/image-list.1"):
 
 def manifest_of(image: str) -> bytes:
     """Returns the manifest that NAME@sha256:… or sha256:… names. Raises InvalidInput for a name without one."""
-    found = re.fullmatch(r"(?:[^@\s]+@)?sha256:([0-9a-f]{64})", image)
-    if found is None:
+    match = re.fullmatch(r"(?:[^@\s]+@)?sha256:([0-9a-f]{64})", image)
+    if match is None:
         raise InvalidInput(f"{image!r} names no manifest", hint="NAME@sha256: and 64 hexadecimal digits")
-    return bytes.fromhex(found[1])
+    return bytes.fromhex(match[1])
 
 
 def image_leaf(manifest: bytes) -> Digest:
@@ -85,7 +85,7 @@ class ImagePieceQuestion(Message, frozen=True, tag="veil/image-piece-question.1"
 
 
 class ImagePiece(Message, frozen=True, tag="veil/image-piece.1"):
-    """Has fewer bytes than were asked for only at the blob's end. Only a holder hears that a blob is absent."""
+    """Carries a piece, which is shorter than asked for only at the blob's end. Only a holder learns that a blob is absent."""
 
     outcome: Literal["given", "absent", "refused"]
     data: Annotated[bytes, Meta(max_length=PIECE_MAX_BYTES)] = b""

@@ -1,7 +1,7 @@
 """Checks the syntax of names that other nodes or users have written.
 
-Names end up in rules of a firewall, in hosts files, in paths, on terminals. Admission takes no others than these. A node checks
-names again that did not come by its own admission, so that no sign in them can mean anything there.
+Names end up in rules of a firewall, in hosts files, in paths, on terminals. Admission accepts only names of these forms. A node
+checks each name again that did not pass its own admission, so that no character in it has a special meaning there.
 """
 
 import re
@@ -15,7 +15,7 @@ LONG_NAME_MAX_CHARS = 253
 """How long the name of a ConfigMap or Secret may be, as in Kubernetes: Helm calls a Secret after its release and revision."""
 
 ALIAS_CHARS = 28
-"""The length of what stands for a hidden name: `x-`, and 130 bits in base32."""
+"""How long the alias of a hidden name is: `x-`, and 130 bits in base32."""
 
 LABEL = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?\Z"
 """Matches a part of a DNS name, which is what most objects, containers and namespaces are called."""

@@ -12,12 +12,15 @@ from veil.wire.scalars import UInt
 HostPort = tuple[UInt, Literal["TCP", "UDP"]]
 
 Shared = Literal["hostNetwork", "hostPID", "hostIPC"]
-"""What a replica can share with the machine, by the fields of a template that ask for it."""
+"""Names what a replica can share with the machine, by the fields of a template that ask for it."""
 
 SHARED: tuple[Shared, ...] = get_args(Shared)
 
 FROM_HOME = "#home"
-"""Follows the digest beside a template if the image comes from the namespace's home nodes. A holder puts its scope there."""
+"""This suffix follows a template's image digest if the image comes from the namespace's home nodes.
+
+A holder puts its scope there.
+"""
 
 
 class Feature(StrEnum):
@@ -38,16 +41,16 @@ class Feature(StrEnum):
     LONG_START_SLEEP = "long-start-sleep"
     """A postStart hook sleeps for longer than the grace period."""
     LOOSE_NAMES = "loose-names"
-    """A pod cannot have the name of one of its hosts, headers, files or containers."""
+    """One of its hosts, headers, files or containers has a name that a Kubernetes pod cannot have."""
     LONG_SEARCH_LIST = "long-search-list"
     TASK_SLOTS = "task-slots"
     UPLINK = "uplink"
-    """Of machines, only those with containerd give it."""
+    """Among machines, only those with containerd support an uplink."""
     HOME_IMAGES = "home-images"
-    """An image comes from a home node. Of machines, only those with containerd fetch it."""
+    """An image comes from a home node. Among machines, only those with containerd fetch it."""
     ONCE = "once"
     SHARED_PROCESSES = "shared-processes"
-    """Every Kubernetes cluster gives it. Of machines, only those with containerd and catatonit do."""
+    """Every Kubernetes cluster supports it. Among machines, only those with containerd and catatonit do."""
 
 
 class ContainerResources(Message, frozen=True, tag="veil/container-resources.1"):
@@ -69,9 +72,9 @@ class GpuWish(ExtensibleMessage, frozen=True):
 
     vendor: _Words = NVIDIA
     model: _Words = ""
-    """Models with commas between them; empty for any."""
+    """Lists the accepted models, with commas between them; empty for any."""
     memory: _Words = ""
-    """The least memory of each GPU, as a quantity; empty for any."""
+    """How much memory each GPU needs at least, as a quantity; empty for any."""
 
 
 class MachineNeeds(ExtensibleMessage, frozen=True):
@@ -81,15 +84,15 @@ class MachineNeeds(ExtensibleMessage, frozen=True):
     """
 
     ports: tuple[HostPort, ...] = ()
-    """The host ports, each of which is one replica's alone on its node."""
+    """The host ports. On one node, only one replica can have each."""
     directories: tuple[str, ...] = ()
     nfs: tuple[str, ...] = ()
     """The NFS exports, as ``SERVER:/DIRECTORY``."""
     shared: tuple[Shared, ...] = ()
     features: tuple[str, ...] = ()
-    """Values of :class:`Feature`. They are plain text, so that a node reads those of later versions, too."""
+    """Has values of :class:`Feature`. They are plain text, so that a node reads those of later versions, too."""
     registries: tuple[str, ...] = ()
-    """The registries of its images, but for Docker Hub."""
+    """The registries of its images, except Docker Hub."""
     datasets: tuple[str, ...] = field(default=(), name="!datasets")
     """The names of the datasets that it mounts, sorted."""
     images: tuple[str, ...] = ()

@@ -1,4 +1,4 @@
-"""Holds what the NetworkPolicies of one namespace come to, for the nodes that run its Instances.
+"""Holds the NetworkPolicies of one namespace in resolved form, for the nodes that run its Instances.
 
 A home node reads the policies, finds the workloads that their selectors mean, and looks up the names of ports. What is left are
 names of workloads, addresses and numbers, which a node compares without knowing any label.
@@ -20,7 +20,7 @@ POLICIES_MAX = 1024
 POLICIES_MAX_BYTES = 1 << 20
 """How many bytes the policies of one namespace may take: the rest of the message is for its services.
 
-What goes beyond opens nothing (:data:`CLOSED`).
+A policy beyond the limit allows nothing (:data:`CLOSED`).
 """
 
 _WORKLOADS_MAX = 65536
@@ -30,7 +30,7 @@ RULES_MAX = 16384
 Protocol = Literal["TCP", "UDP"]
 Port = Annotated[int, Meta(ge=1, le=65535)]
 Workloads = Annotated[tuple[Label, ...], Meta(max_length=_WORKLOADS_MAX)] | None
-"""Workloads by name; None stands for all of the namespace, those that come later as well."""
+"""Lists workloads by name. None stands for all workloads of the namespace, including future ones."""
 
 
 class PortRange(Message, frozen=True, tag="veil/port-range.1"):
@@ -49,7 +49,7 @@ class OutsideNetwork(Message, frozen=True, tag="veil/outside-network.1"):
 
 
 class PolicyRule(Message, frozen=True, tag="veil/policy-rule.1"):
-    """Says what is allowed to be the other end, and at which ports."""
+    """Says who may be at the other end of a connection, and at which ports."""
 
     selected: Workloads
     """The workloads for which the rule holds, among those that the policy selects."""
@@ -59,11 +59,11 @@ class PolicyRule(Message, frozen=True, tag="veil/policy-rule.1"):
     ports: Annotated[tuple[PortRange, ...], Meta(max_length=RULES_MAX)]
     """The ports that are allowed; empty for all."""
     resolves: bool
-    """True if names outside of the namespace may be asked for."""
+    """True if programs may look up DNS names outside of the namespace."""
 
 
 Rules = Annotated[tuple[PolicyRule, ...], Meta(max_length=RULES_MAX)] | None
-"""The rules of one direction; None where the policy says nothing of it, and without any rule nothing is allowed."""
+"""Holds the rules of one direction. None means that the policy does not restrict it, and no rules that nothing is allowed."""
 
 
 class ReadPolicy(Message, frozen=True, tag="veil/read-policy.1"):
@@ -102,4 +102,4 @@ NOTHING = ReadPolicy(selected=None, ingress=(), egress=())
 """Stands for a policy that cannot be read."""
 
 CLOSED = NamespacePolicies(workloads=(), policies=(NOTHING,))
-"""Stands for the policies of a namespace until a home node has said what they come to."""
+"""Stands for the policies of a namespace until a home node has sent them."""

@@ -19,7 +19,7 @@ from veil.wire.scalars import Bytes16, Bytes32, Labels, Taints, UInt
 from veil.wire.signed import Signed, sign, verify_signature
 
 INFO_MAX_BYTES = 1024
-"""What the registry takes of a node's info, with its signature."""
+"""How many bytes the registry accepts for a node's info, with its signature."""
 
 JOURNALS_MAX = 8
 """How many epochs a node's info can name a journal for: those that are not retired."""
@@ -38,11 +38,11 @@ class NodeInfo(ExtensibleMessage, frozen=True, tag="veil/node-info.4"):
     labels: Labels = {}
     """The operator's own labels; workloads select by :attr:`all_labels`."""
     taints: Taints = {}
-    """What keeps new replicas off, unless their workload tolerates every one of them by name and value."""
+    """These keep new replicas off the node, unless their workload tolerates every one of them by name and value."""
     gateway: str = ""
     """Where the API is reached, for people of the node's own organisation; may be empty."""
     journals: Annotated[tuple[tuple[UInt, Bytes16], ...], Meta(max_length=JOURNALS_MAX)] = ()
-    """Which of this node's journals took its key share of an epoch, by epoch: no other one may use that share."""
+    """Names for each epoch the journal of this node that accepted its key share. No other journal may use that share."""
     hostname: str = ""
     """The value of HOSTNAME_LABEL; empty for a node without that label."""
     offers: NodeOffers = NodeOffers()
@@ -66,13 +66,13 @@ def node_info_form(info: NodeInfo, *, extensible: bool) -> Message:
         with for_older_nodes():
             return _released_node_info(replace(info, offers=replace(info.offers, share=False)))  # ``ask_freely`` stands for it
     if _signed_bytes(info) > INFO_MAX_BYTES:
-        with suppress(LimitExceeded):  # without the names of fields it is some bytes shorter: what fitted once goes on fitting
+        with suppress(LimitExceeded):  # the released form is a little shorter, and an info that fitted in it must still fit
             return _released_node_info(info)
     return _within_info_max(info)
 
 
 def without_architecture(info: NodeInfo) -> NodeInfo:
-    """Returns ``info`` as a node before 0.6.0 says it."""
+    """Returns ``info`` as a node before 0.6.0 publishes it."""
     return replace(info, offers=replace(info.offers, architecture=""))
 
 
@@ -89,8 +89,8 @@ def _without_last_contact(info: NodeInfo) -> NodeInfo:
 
 def _released_node_info(info: NodeInfo) -> Message:
     form = NodeInfoV3.of(info)
-    found = decode(encode(form), NodeInfo)
-    require_carried(info, found, rewritten={"labels", "hostname", *FLAG_LABELS.values(), "ports", "runtime_classes"})
+    decoded = decode(encode(form), NodeInfo)
+    require_carried(info, decoded, rewritten={"labels", "hostname", *FLAG_LABELS.values(), "ports", "runtime_classes"})
     return _within_info_max(form)
 
 
@@ -111,7 +111,7 @@ class NodeLabels(Message, frozen=True, tag="veil/node-labels.1"):
 
 
 def labels_digest(labels: Mapping[str, str]) -> Digest:
-    """Returns the digest of ``labels`` in any order, without HOSTNAME_LABEL and LEAVE_LABEL: these are nothing to vouch for."""
+    """Returns the digest of ``labels`` in any order, without HOSTNAME_LABEL and LEAVE_LABEL, which need no vouching."""
     own = (HOSTNAME_LABEL, LEAVE_LABEL)
     vouched = {name: value for name, value in labels.items() if name not in own and not name.startswith(f"{LEAVE_LABEL}.")}
     return digest(NodeLabels(labels=vouched))
@@ -135,13 +135,15 @@ def check_possession(proof: bytes, cluster: ClusterId, peer: PeerId, operator: A
 
 
 Profile = Literal["default", "precise"]
-"""How finely sizes and left-over levels are compared (docs/concepts/placement.md)."""
+"""Says how finely sizes and left-over levels are compared (docs/concepts/placement.md)."""
 
 Shape = Literal["choose", "rank", "pairs", "top"]
-"""What a circuit's result says: ``choose`` marks the best candidates, ``top`` at least so many of the best, and ``rank`` and
-``pairs`` order all those that fit.
+"""Names what a circuit's result says.
 
-They differ in what the bits are (:mod:`veil.fhe.decryption.decision`). A node refuses an epoch with a shape that it lacks."""
+``choose`` marks the best candidates, ``top`` at least so many of the best, and ``rank`` and ``pairs`` order all those that fit.
+
+They differ in what the bits are (:mod:`veil.fhe.decryption.decision`). A node refuses an epoch with a shape that it lacks.
+"""
 
 
 class ClassReport(Message, frozen=True, tag="veil/class-report.1"):
@@ -198,7 +200,7 @@ class CircuitInfo(Message, frozen=True, tag="veil/circuit.2"):
 
 
 class KeyEpoch(Message, frozen=True, tag="veil/key-epoch.2"):
-    """Holds everything public about one epoch; its digest is on chain, itself and what it names are blobs."""
+    """Holds everything public about one epoch. Its digest is on the chain; the epoch itself and what it names are blobs."""
 
     epoch: UInt
     mode: Literal["threshold", "designated"]
@@ -218,7 +220,7 @@ class KeyEpoch(Message, frozen=True, tag="veil/key-epoch.2"):
     max_decryptions: UInt
     flooding_bits: UInt
     shares: Annotated[tuple[bytes, ...], Meta(max_length=64)]
-    """The secret key's Shamir shares' digests, in committee order: each sealed share is a blob for its member."""
+    """The digests of the secret key's Shamir shares, in committee order. Each sealed share is a blob for its member."""
 
     @property
     def has_archives(self) -> bool:

@@ -26,7 +26,7 @@ from veil.wire.scalars import LABELS_MAX, Bytes16, Bytes32, Labels, OptionalDige
 from veil.wire.steering import PLACE_CHARS, Steering
 
 ENVELOPE_MAX_BYTES = 512
-"""What the registry takes in an event."""
+"""How many bytes the registry accepts for an envelope in an event."""
 
 ENVELOPES_REMEMBERED = 16384
 
@@ -34,7 +34,7 @@ BODY_MAX_BYTES = 256 * 1024
 NAME_MAX_CHARS = 63
 REPLICAS_MAX = 1000
 ORGANISATIONS_MAX = 8
-"""How many an envelope can name; each takes 21 of its bytes."""
+"""How many organisations an envelope can name; each takes 21 of its bytes."""
 
 Name = Annotated[str, Meta(min_length=1, max_length=NAME_MAX_CHARS)]
 _Account = Annotated[bytes, Meta(min_length=20, max_length=20)]
@@ -55,7 +55,7 @@ KINDS: dict[str, int] = {
     "HorizontalPodAutoscaler": 16,
     "PodDisruptionBudget": 17,
 }
-"""The kinds of the registry's generic object path and their numbers on chain."""
+"""Maps each kind of the registry's generic object path to its number on the chain."""
 
 ObjectKind = Literal[
     "Namespace",
@@ -72,7 +72,7 @@ ObjectKind = Literal[
     "HorizontalPodAutoscaler",
     "PodDisruptionBudget",
 ]
-"""The kinds of objects that have an envelope."""
+"""These kinds of objects have an envelope."""
 
 
 @lru_cache(maxsize=4096)
@@ -112,7 +112,7 @@ class Envelope(ExtensibleMessage, frozen=True, tag="veil/envelope.5"):
     policy: str = ""
     node_selector: Labels = {}
     tolerations: Taints = {}
-    """Taints, by name and value, of nodes that may take it all the same."""
+    """The taints, by name and value, that do not keep its replicas off a node."""
     region: Annotated[str, Meta(max_length=NAME_MAX_CHARS)] = ""
     """The region towards which the policy LowestLatency places; empty for other policies."""
     anti_affinity: bool = False
@@ -141,7 +141,10 @@ class Envelope(ExtensibleMessage, frozen=True, tag="veil/envelope.5"):
     datasets: Annotated[tuple[Tag, ...], Meta(max_length=DATASETS_PER_TEMPLATE_MAX)] = field(default=(), name="!datasets")
     """The digests of the datasets that the template mounts (:mod:`veil.wire.datasets`)."""
     organisations: Annotated[tuple[_Account, ...], Meta(max_length=ORGANISATIONS_MAX)] = field(default=(), name="!orgs")
-    """Only their nodes may run a workload. A Namespace's are the default of its workloads (:mod:`veil.store.organisations`)."""
+    """Only nodes of these organisations may run a workload.
+
+    A Namespace's are its workloads' default (:mod:`veil.store.organisations`).
+    """
     name_key: Annotated[bytes, Meta(max_length=16)] = field(default=b"", name="!names")
     """The fingerprint of a Namespace's name key; empty if its objects' names are public (:mod:`veil.wire.aliases`)."""
 
@@ -171,12 +174,12 @@ class Annex(ExtensibleMessage, frozen=True, tag="veil/annex.1"):
     """Holds an envelope's lists that the registry has no room for, as a public content that the envelope names by digest."""
 
     object_id: Bytes32
-    """Says whose it is, so that a member drops it only when that object names it no longer."""
+    """Names the annex's object, so that a member keeps the annex for as long as that object refers to it."""
     salt: Annotated[bytes, Meta(max_length=16)] = b""
     """The salt is new with each change: a content that members are about to drop is never named again."""
     labels: Annotated[dict[_AnnexedText, _AnnexedText], Meta(max_length=LABELS_MAX)] = {}
     places: Annotated[tuple[Annotated[str, Meta(max_length=PLACE_CHARS)], ...], Meta(max_length=REPLICAS_MAX)] = ()
-    """Every node makes a claim for each."""
+    """Every node makes a claim for each place."""
 
 
 class SealedName(ExtensibleMessage, frozen=True, tag="veil/sealed-name.1"):
@@ -193,15 +196,18 @@ def read_envelope(data: bytes) -> Envelope:
 
 
 _OUTSIDE_TEMPLATE = ("replicas", "labels", "steering", "annex")
-"""The fields of an envelope that change while replicas run on. Every version has to agree on them: the list never grows."""
+"""These fields of an envelope may change while replicas keep running.
+
+Every version has to agree on them: the list never grows.
+"""
 
 
 def same_template(before: bytes, after: bytes) -> bool:
     """True if a change from one encoded envelope to the other leaves running replicas alone.
 
     It does when what runs (body, resources, template) and where it may run (policy, node selector, tolerations, …) is the same.
-    The answer depends neither on the forms of the two nor on the fields that this version knows. Bytes that are no envelope are
-    like no others.
+    The answer depends neither on the forms of the two nor on the fields that this version knows. Bytes that are no envelope match
+    only the very same bytes.
     """
     if before == after:
         return True
@@ -212,7 +218,10 @@ def same_template(before: bytes, after: bytes) -> bool:
 
 
 def _template(data: bytes) -> bytes:
-    """Returns the template's fields as bytes. The released form cannot tell a runtime class from its label, so this does not."""
+    """Returns the template's fields as bytes.
+
+    A runtime class counts as its label, because the released form cannot tell the two apart.
+    """
     fields = {name: value for name, value in fields_of(data, Envelope).items() if name not in _OUTSIDE_TEMPLATE}
     selector, runtime_class = fields.get("node_selector", {}), fields.get("runtime_class", "")
     if isinstance(selector, dict) and isinstance(runtime_class, str):
@@ -230,7 +239,7 @@ class Body(Message, frozen=True, tag="veil/body.1"):
 
 
 def _require_json(value: Any) -> None:
-    """CBOR can carry much more: what would not come out of a JSON text as it went in is refused."""
+    """Raises ValueError for a value that would not survive a round trip through JSON. CBOR can carry much more."""
     if isinstance(value, dict):
         if not all(isinstance(key, str) for key in value):
             raise ValueError("a key that is not a string")
@@ -285,9 +294,9 @@ class Resources(ExtensibleMessage, frozen=True, tag="veil/resources.2"):
     written: dict[str, dict[str, dict[str, str]]] = {}
     """The requests and limits of each container and init container, as their author wrote them. They are only shown."""
     aliases: dict[str, str] = {}
-    """What hosts are told of hidden names, where the template is public and so cannot tell them."""
+    """The aliases that a replica's node needs (:mod:`veil.wire.aliases`), where the template is public and cannot hold them."""
     filler: bytes = b""
-    """Zeros that make the length the same for all figures (:func:`veil.wire.forms.write_resources`)."""
+    """These zeros make the length the same for all figures (:func:`veil.wire.forms.write_resources`)."""
 
     def total(self, *, overhead_bytes: int = 0) -> Figures:
         """Returns what one replica is promised: what it asks for, and MEMORY_DEFAULT_BYTES for a container that names no memory.
@@ -295,12 +304,13 @@ class Resources(ExtensibleMessage, frozen=True, tag="veil/resources.2"):
         It is encrypted as the workload's demand, and the winner checks it exactly, with the ``overhead_bytes`` of memory that
         each container takes there besides.
         """
-        asked = self.containers.values()
+        containers = self.containers.values()
         return Figures(
-            cpu_milli=sum(one.cpu_milli for one in asked),
-            memory_bytes=sum((one.memory_bytes or MEMORY_DEFAULT_BYTES) + overhead_bytes for one in asked) + self.surplus_bytes,
-            disk_bytes=sum(one.disk_bytes for one in asked) + self.data_bytes,
-            gpu_count=sum(one.gpu_count for one in asked),
+            cpu_milli=sum(container.cpu_milli for container in containers),
+            memory_bytes=sum((container.memory_bytes or MEMORY_DEFAULT_BYTES) + overhead_bytes for container in containers)
+            + self.surplus_bytes,
+            disk_bytes=sum(container.disk_bytes for container in containers) + self.data_bytes,
+            gpu_count=sum(container.gpu_count for container in containers),
         )
 
 

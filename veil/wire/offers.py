@@ -11,7 +11,10 @@ IPC_LABEL = "veil.dev/host-ipc"
 NFS_LABEL = "veil.dev/nfs"
 
 LEAVE_LABEL = "veil.dev/ask-freely"
-"""The label of a node that any account may ask alone and without a limit; with a dot and an account after it, that account."""
+"""Any account may ask a node with this label alone and without a limit.
+
+Followed by a dot and an account, it allows that one account.
+"""
 
 PORTS_LABEL = "veil.dev/host-port."
 """This prefix comes before a port, or ``first-last``."""
@@ -20,18 +23,18 @@ RUNTIME_LABEL = "veil.dev/runtime."
 """This prefix comes before the name of a runtime class."""
 
 HOSTNAME_LABEL = "kubernetes.io/hostname"
-"""The label that every node has of itself: its name."""
+"""Every node has its own name as this label."""
 
 ORGANISATION_LABEL = "veil.dev/organisation"
-"""The label with the name of a node's organisation, or else its account. The registry says it, not the node."""
+"""This label has the name of a node's organisation, or else its account. It comes from the registry, not the node."""
 
 ARCH_LABEL = "kubernetes.io/arch"
-"""The label for the processor that a node's containers run on, by the name that images have for it: amd64, arm64."""
+"""This label names the processor that a node's containers run on, by the name that images have for it: amd64, arm64."""
 
 OS_LABEL, OS = "kubernetes.io/os", "linux"
 
 FLAG_LABELS = {NETWORK_LABEL: "network", PID_LABEL: "pid", IPC_LABEL: "ipc", NFS_LABEL: "nfs", LEAVE_LABEL: "ask_freely"}
-"""The fields of :class:`NodeOffers` that say yes or no, by their labels."""
+"""Maps each label to the boolean field of :class:`NodeOffers` that it stands for."""
 
 
 class NodeOffers(ExtensibleMessage, frozen=True):
@@ -43,14 +46,14 @@ class NodeOffers(ExtensibleMessage, frozen=True):
     nfs: bool = False
     ask_freely: bool = False
     share: bool = False
-    """True if the node lends a fixed share. It then says ``ask_freely`` too, which older members know."""
+    """True if the node lends a fixed share. It then sets ``ask_freely`` too, which older members know."""
     ports: tuple[tuple[UInt, UInt], ...] = ()
     """The ranges of host ports, by their first and their last port."""
     runtime_classes: tuple[str, ...] = ()
     architecture: str = ""
-    """The value of ARCH_LABEL. A node says it from the least version 0.6.0 on: older members would judge rounds without it."""
+    """The value of ARCH_LABEL. A node sets it from the least version 0.6.0 on: older members would judge rounds without it."""
     datasets: tuple[DatasetOffer, ...] = ()
-    """A node says them from the least version 0.6.0 on."""
+    """A node publishes its datasets from the least version 0.6.0 on."""
 
     small: bool = False
     """True if the node is a small member. That counts from the least version 0.9.0 on."""

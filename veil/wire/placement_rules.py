@@ -10,14 +10,14 @@ from veil.wire.codec import Message
 
 
 class LabelTest(Message, frozen=True):
-    """Holds one demand on a node's label."""
+    """Holds one requirement on a node's label."""
 
     key: str
     operator: Literal["In", "NotIn", "Exists", "DoesNotExist"]
     values: tuple[str, ...] = ()
 
     def passes(self, labels: Mapping[str, str]) -> bool:
-        """True if a node with these ``labels`` meets the demand. As in Kubernetes, one that lacks the label passes NotIn."""
+        """True if a node with these ``labels`` meets the requirement. As in Kubernetes, one that lacks the label passes NotIn."""
         return satisfies(labels.get(self.key), self.operator, self.values)
 
 

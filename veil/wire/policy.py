@@ -23,10 +23,13 @@ DAY_S = 24 * 3600
 ADDRESS_BYTES = 20
 
 DECISIONS_PER_CANDIDATE = 512
-"""A candidate that chooses its vector well learns about one bit of the key, which has 2,048, from each decision it is part of,
+"""How many decisions of one key epoch a node may be a candidate in, by default.
+
+A candidate that chooses its vector well learns about one bit of the key, which has 2,048, from each decision it is part of,
 unless the epoch has pads (:func:`veil.placement.promises.candidate_limit`).
 With a quarter of a binary key known, what is left is as hard as a key of three quarters the dimension: some 96 of 128 bits of
-security, since that grows about linearly with the dimension at one modulus and noise."""
+security, since that grows about linearly with the dimension at one modulus and noise.
+"""
 
 DECISIONS_PER_CANDIDATE_MAX = 1_000_000
 """This limit is as good as none: it is for clusters whose nodes all belong to people who trust each other."""
@@ -97,7 +100,7 @@ class ClusterPolicy(ExtensibleMessage, frozen=True, tag="veil/cluster-policy.8")
 
 
 NEW_CLUSTER = ClusterPolicy(terms="hours", least_version=(0, 9, 0), own_nodes_first=True, sealed_by_default=True)
-"""The policy with which a registry begins."""
+"""A new registry begins with this policy."""
 
 
 def read_policy(content: bytes) -> ClusterPolicy:
@@ -106,12 +109,12 @@ def read_policy(content: bytes) -> ClusterPolicy:
 
 
 def write_policy(policy: ClusterPolicy) -> bytes:
-    """Returns the registry's bytes for ``policy``, in the oldest form that says all of it unless its least version reads today's.
+    """Returns the registry's bytes for ``policy``, in today's form if its least version reads that, else in the oldest that fits.
 
-    Raises InvalidInput for a setting that is out of its bounds, or that the least version cannot be told.
+    Raises InvalidInput for a setting that is out of its bounds, or that nodes of the least version cannot read.
     """
     if not compatibility.SEALED_BY_DEFAULT.is_in(policy.least_version):
-        policy = replace(policy, sealed_by_default=False)  # such nodes would publish templates all the same
+        policy = replace(policy, sealed_by_default=False)  # such nodes would publish templates anyway
     try:
         policy = decode(data := encode(policy), ClusterPolicy)
     except WireInvalid as error:
@@ -148,13 +151,16 @@ def changed(policy: ClusterPolicy, changes: Mapping[str, Any]) -> ClusterPolicy:
 
 
 def has_hourly_terms(content: bytes) -> bool:
-    """True if the registry's policy bytes say so, also for a node that is too old for the rest of them."""
+    """True if the registry's policy bytes count terms in hours. A node that is too old for the rest of them can read this."""
     return bool(_fields(content).get("terms") == "hours")
 
 
 @lru_cache(maxsize=2)
 def seals_by_default(content: bytes) -> bool:
-    """True if the registry's policy bytes say so, also for a node that is too old for the rest of them."""
+    """True if the registry's policy bytes set ``sealed_by_default``.
+
+    A node that is too old for the rest of them can read this.
+    """
     return _fields(content).get("sealed_by_default") is True
 
 

@@ -1,4 +1,7 @@
-"""Describes what a node tells all members of itself while it is there: in its signed alive claims, which cost no gas."""
+"""Describes what a node tells all members about itself while it is online.
+
+It travels in its signed alive claims, which cost no gas.
+"""
 
 import hashlib
 from contextlib import suppress
@@ -61,7 +64,7 @@ FORMS = (PresenceOfOneWhoStandsAside, PresenceOfOneWhoAbstains, PresenceOfOneWho
 
 
 def read_presence(metadata: bytes) -> Presence | None:
-    """Returns what a member says of itself; None for one that has said nothing yet, or speaks as another version does."""
+    """Returns what a member says of itself; None for one that has said nothing yet, or uses a form that this version lacks."""
     for form in FORMS if metadata else ():
         with suppress(WireInvalid):
             return decode(metadata, form)
@@ -75,5 +78,5 @@ def knows(feature: ReleaseFeature, metadata: bytes) -> bool:
 
 
 def agreed_digest(policy: bytes, image_root: bytes) -> bytes:
-    """Returns what tells one state of the cluster's policy from another. ``image_root``: of the allowed images, zeros for all."""
+    """Returns a short digest of the cluster's policy. ``image_root`` is the root of the allowed images; zeros allow all."""
     return hashlib.sha256(policy + image_root).digest()[:AGREED_BYTES]

@@ -4,10 +4,11 @@ The plaintext is padded to a multiple of PAD_BYTES, so that the length of the bo
 Shares of the key are made by the caller (Shamir) and come in already sealed to their committee members.
 
 Any member can fetch a part, copy what is sealed in it into an object of its own, and ask for that object's key. So the box and
-each share name the object and the piece that they were made for, where only who knows the key can change that.
+each share name the object and the piece that they were made for, and only a holder of the key can change that.
 
-A deleted namespace's name is free for any account. So in a later life (:mod:`veil.store.name_reuse`) each sealed key and share
-begins with the name of that life, and its holder gives out no other. ``life`` is that name, and empty for a life without one.
+A deleted namespace's name is free for any account. Each namespace of one name is a *life* (:mod:`veil.store.name_reuse`). In a
+later life each sealed key and share begins with the name of that life, and its holder gives out no other. ``life`` is that name,
+and empty for a life without one.
 """
 
 from collections.abc import Sequence
@@ -30,7 +31,10 @@ PAD_BYTES = 1024
 CLASS_BYTES = 4096
 
 NAMED = b"veil/1"
-"""Begins a part's name, and so its box's nonce. Releases before 0.5.0 open such a box too; their own nonces are all random."""
+"""A part's name begins with these bytes, and so does its box's nonce.
+
+Releases before 0.5.0 open such a box too; their own nonces are all random.
+"""
 
 NAME_BYTES = 18
 
@@ -52,7 +56,7 @@ def pad(plaintext: bytes) -> bytes:
 
 
 def pad_to_class(plaintext: bytes, least_bytes: int = CLASS_BYTES) -> bytes:
-    """Pads as :func:`pad` does, to ``least_bytes`` times a power of four: the length tells the class alone."""
+    """Pads as :func:`pad` does, to ``least_bytes`` times a power of four: the length reveals only the size class."""
     padded, size = plaintext + b"\x80", least_bytes
     while size < len(padded):
         size *= 4

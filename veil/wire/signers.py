@@ -12,7 +12,7 @@ SIGNERS_MAX = 16
 """How many signers a policy may have. A key of cosign takes some 220 of the policy's 4,096 bytes."""
 
 IDENTITY_MAX_CHARS = 512
-"""The longest issuer or subject. The name of a workflow on GitHub has some 150."""
+"""How long an issuer or a subject may be. The name of a workflow on GitHub has some 150."""
 
 SIGNER_NAME = r"^[a-z0-9]([-a-z0-9.]{0,61}[a-z0-9])?\Z"
 
@@ -31,7 +31,7 @@ class TrustedSigner(Message, frozen=True, tag="veil/trusted-signer.1"):
     key: str = ""
     issuer: Annotated[str, Meta(max_length=IDENTITY_MAX_CHARS)] = ""
     subject: Annotated[str, Meta(max_length=IDENTITY_MAX_CHARS)] = ""
-    """As :func:`written_subject` gives it."""
+    """Has the form that :func:`written_subject` returns."""
     trusted_root: Annotated[bytes, Meta(max_length=32)] = b""
 
     @property
@@ -53,7 +53,7 @@ class TrustedSigner(Message, frozen=True, tag="veil/trusted-signer.1"):
 
 def workflow_repository(subject: str) -> str:
     """Returns ``owner/name`` of the repository that holds the GitHub workflow ``subject``; empty for any other subject."""
-    return found[1] if (found := _WORKFLOW.match(subject)) else ""
+    return match[1] if (match := _WORKFLOW.match(subject)) else ""
 
 
 def written_subject(subject: str, caller: str) -> str:

@@ -13,7 +13,7 @@ from veil.wire.placement.rounds import REASON_MAX_CHARS
 
 
 class SiteRule(StrEnum):
-    """Names the rule that refuses. Each value is also the reason of the Instance that waits; the first is shown first."""
+    """Names the rule that refuses. Each value is also the reason of the Instance that waits; they are shown in this order."""
 
     IMAGE_NOT_APPROVED = "ImageNotApproved"
     IMAGE_NOT_SIGNED = "ImageNotSigned"

@@ -11,13 +11,13 @@ from veil.wire.codec import ExtensibleMessage
 from veil.wire.scalars import Bytes16, OptionalDigest, UInt
 
 Places = tuple[str, ...]
-"""Where data is, by the replicas' numbers: the end of a node's peer ID in hexadecimal, APART, or empty for nowhere yet."""
+"""Says where data is, by the replicas' numbers: the end of a node's peer ID in hexadecimal, APART, or empty for nowhere yet."""
 
 PLACE_CHARS = 32
 """A place has 128 bits: no operator can choose a key whose peer ID ends as another node's does."""
 
 SHORT_PLACE_CHARS = 8
-"""The length of a place in the released envelope."""
+"""How long a place is in the released envelope."""
 
 APART = "apart"
 """Stands in place of a node when a workload's claims are on different nodes."""
@@ -33,14 +33,14 @@ claim of the same name. The rest follows from the claim's own name, so a claim c
 """
 
 DELETION_GRACE_MAX_S = 3600
-"""The longest grace period that a node gives a container."""
+"""How long a grace period a node gives a container at most."""
 
 SEALED_SIZE_BYTES = 56
-"""The length of a claim's sealed size: eight bytes in a sealed box."""
+"""How long a claim's sealed size is: eight bytes in a sealed box."""
 
 
 class Steering(ExtensibleMessage, frozen=True):
-    """Holds what steers a workload's replicas and replaces none: a change here keeps the template generation.
+    """Holds the fields that control a workload's replicas without replacing them: a change here keeps the template generation.
 
     :mod:`veil.manifest.steering` says which field of a Workload each one is. A claim has those from ``places`` on, and every
     kind those from ``notes`` on.
@@ -68,9 +68,12 @@ class Steering(ExtensibleMessage, frozen=True):
     """Where the data is; replicas that leave data have at least one place, unless ``places_in_annex``."""
     places_in_annex: bool = False
     restoring: tuple[UInt, ...] = field(default=(), name="!restoring")
-    """The replicas whose data is being replaced by a copy; 0 for a PersistentVolumeClaim. No program may start on that data."""
+    """The replicas whose data is being replaced by a backup; 0 for a PersistentVolumeClaim. No program may start on that data."""
     origin: ClaimOrigin | None = field(default=None, name="!origin")
-    """Whose directory a claim has; None for its own. A node before 0.8.0 would mount another one, and so ignores the claim."""
+    """Names the object whose directory a claim has; None for its own.
+
+    A node before 0.8.0 would mount another one, and so ignores the claim.
+    """
     ends_with: ClaimOrigin | None = None
     """The StatefulSet whose retention policy may delete the claim."""
     discarded: bool = False

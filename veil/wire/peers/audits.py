@@ -21,7 +21,7 @@ class AuditAnswer(Message, frozen=True, tag="veil/audit-answer.2"):
     """Carries what the receiver knows of the leaf and may tell the asker."""
 
     bound: Bound | None
-    """What the leaf stands for, with its proof."""
+    """The binding that the leaf stands for, with its proof."""
     transcript: Transcript | None
     """The transcript of the leaf's round, if the receiver coordinated it."""
 

@@ -1,4 +1,4 @@
-"""Lets a home node ask the node that acts for a namespace's autoscalers how they are."""
+"""Lets a home node ask the node that acts for a namespace's autoscalers for their status."""
 
 from typing import Annotated
 
@@ -11,7 +11,7 @@ AUTOSCALERS_MAX = 1024
 """How many autoscalers of one namespace an answer has."""
 
 AUTOSCALER_STATUS_MAX_BYTES = 16 * 1024
-"""Room for the most metrics that the schema allows, and three conditions."""
+"""A status has room for the most metrics that the schema allows, and three conditions."""
 
 
 class AutoscalersQuestion(Message, frozen=True, tag="veil/autoscalers-question.1"):

@@ -10,17 +10,17 @@ from veil.wire.released import sentences
 from veil.wire.scalars import HOOK_TIMEOUT_MAX_S, Bytes16, UInt
 
 BACKUP = "backup/2"
-"""Answers a BackupOrder or a BackupStop with a BackupAnswer."""
+"""This protocol answers a BackupOrder or a BackupStop with a BackupAnswer."""
 
 OLD_BACKUP = "backup/1"
-"""Answers a BackupOrder with a BackupProgress. Nodes before 0.8.0 know this one alone."""
+"""This protocol answers a BackupOrder with a BackupProgress. Nodes before 0.8.0 know this one alone."""
 
 TEXT_MAX_CHARS = 1000
 COPIES_LISTED_MAX = 400
-"""Twice the most that a claim may keep: old backups stay while their removal fails."""
+"""How many backups an answer lists. It is twice the most that a claim may keep: old backups stay while their removal fails."""
 
 ACCESS_MAX_BYTES = 32 * 1024
-"""Room for a repository's address, its credentials, an ssh key and a certificate."""
+"""An order has room for a repository's address, its credentials, an ssh key and a certificate."""
 
 _Text = Annotated[str, Meta(max_length=TEXT_MAX_CHARS)]
 _Name = Annotated[str, Meta(max_length=253, pattern=r"^[A-Za-z0-9._-]*\Z")]
@@ -28,7 +28,7 @@ _CopyId = Annotated[str, Meta(max_length=64, pattern=r"^[A-Za-z0-9-]*\Z")]
 
 
 class BackupOrder(Message, frozen=True, tag="veil/backup-order.1"):
-    """Starts a job. Sent again with the same ``id``, it asks how that job fares."""
+    """Starts a job. Sent again with the same ``id``, it asks for that job's progress."""
 
     id: Bytes16
     action: Literal["copy", "list", "restore"]
@@ -60,7 +60,7 @@ class ListedCopy(Message, frozen=True, tag="veil/listed-copy.1"):
 
 
 class BackupProgress(Message, frozen=True, tag="veil/backup-progress.1"):
-    """Says how a job fares, or how it ended."""
+    """Says how far a job is, or how it ended."""
 
     done: bool = False
     step: _Text = ""

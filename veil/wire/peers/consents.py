@@ -9,7 +9,7 @@ from veil.wire.scalars import Bytes32
 from veil.wire.signed import Signed
 
 CONSENTS_MAX = 192
-"""The most consents that a node keeps for one epoch: those of three of the largest committees."""
+"""How many consents a node keeps for one epoch: those of three of the largest committees."""
 
 
 class EpochConsent(Message, frozen=True, tag="veil/epoch-consent.1"):

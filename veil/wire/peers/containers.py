@@ -1,6 +1,7 @@
-"""Lets home nodes ask the winners how each container of a replica fares.
+"""Lets home nodes ask a replica's node for the state of each of its containers.
 
-A status goes to coordinators too, who must learn neither the containers' names nor that one lacks memory.
+This is not part of the replica's status, because that also goes to coordinators. They must learn neither the containers' names
+nor that one lacks memory.
 """
 
 from typing import Annotated
@@ -25,10 +26,10 @@ REPLICA_LAST_WORDS_MAX_BYTES = 3 * LAST_WORDS_MAX_BYTES
 OOM_KILLED = "OOMKilled"
 
 _Moment = Annotated[int, Meta(ge=0, lt=2**36)]
-"""Unix seconds that a date can show; 0 = unknown."""
+"""Holds Unix seconds, in a range that can be shown as a date; 0 means unknown."""
 
 _Replica = tuple[Bytes32, UInt, Index]
-"""The workload, the generation and the number."""
+"""Names a replica by its workload, generation and number."""
 
 
 class ContainerEnd(Message, frozen=True, tag="veil/container-end.1"):
@@ -43,7 +44,7 @@ class ContainerEnd(Message, frozen=True, tag="veil/container-end.1"):
 
 
 class ContainerReport(Message, frozen=True, tag="veil/container-report.1"):
-    """Says how one container fares."""
+    """Describes the state of one container."""
 
     name: Annotated[str, Meta(max_length=NAME_MAX_CHARS, pattern=DOTTED)]
     restarts: UInt = 0

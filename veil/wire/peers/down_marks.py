@@ -1,4 +1,4 @@
-"""Lets the member whose turn it is ask every other one for its operator's signature that a node is dead."""
+"""Lets one member collect from the others their operators' signatures that a node is dead. Members take turns at that."""
 
 from typing import Annotated
 
@@ -8,11 +8,11 @@ from veil.wire.codec import Message
 from veil.wire.scalars import Bytes32, UInt
 
 SIGNATURE_MAX_BYTES = 65
-"""An EIP-712 signature, (r, s, v)."""
+"""How long an EIP-712 signature (r, s, v) is."""
 
 
 class MarkDownQuestion(Message, frozen=True, tag="veil/mark-down-question.1"):
-    """Asks whether the receiver, too, holds ``peer`` dead in this incarnation."""
+    """Asks whether the receiver, too, considers ``peer`` dead in this incarnation."""
 
     peer: Bytes32
     incarnation: UInt

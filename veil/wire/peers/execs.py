@@ -1,4 +1,4 @@
-"""Lets a home node speak with a command in a winner's container, by a sequence of requests."""
+"""Lets a home node run a command in a winner's container, and exchange its input and output by a sequence of requests."""
 
 from typing import Annotated
 
@@ -36,7 +36,7 @@ class ExecOpen(Message, frozen=True, tag="veil/exec-open.1"):
 
 
 class PortOpen(Message, frozen=True, tag="veil/port-open.1"):
-    """Opens a connection to a port, which is spoken with as a command is."""
+    """Opens a connection to a port. Its input and output travel as a command's do."""
 
     session: Bytes16
     object_id: Bytes32
@@ -46,18 +46,18 @@ class PortOpen(Message, frozen=True, tag="veil/port-open.1"):
 
 
 class RestartOne(Message, frozen=True, tag="veil/restart-one.1"):
-    """Restarts a replica where it is. The session, which is spoken with as a command is, ends when the old one has."""
+    """Restarts a replica where it is. The session works like a command's, and ends when the old containers have stopped."""
 
     session: Bytes16
     object_id: Bytes32
     generation: UInt
     replica: Index
     grace_s: UInt | None = None
-    """The most that its containers are given to end; None for what their template says."""
+    """How long its containers get to stop; None for what their template says."""
 
 
 class EphemeralAdd(Message, frozen=True, tag="veil/ephemeral-add.1"):
-    """Adds an ephemeral container to a replica. The replica's status says how it fares."""
+    """Adds an ephemeral container to a replica. The replica's status reports its state."""
 
     object_id: Bytes32
     generation: UInt
@@ -67,7 +67,7 @@ class EphemeralAdd(Message, frozen=True, tag="veil/ephemeral-add.1"):
 
 
 class AttachOpen(Message, frozen=True, tag="veil/attach-open.1"):
-    """Attaches to the program of an ephemeral container, which is spoken with as a command is."""
+    """Attaches to the program of an ephemeral container. Its input and output travel as a command's do."""
 
     session: Bytes16
     object_id: Bytes32
@@ -86,7 +86,7 @@ class ForUser(Message, frozen=True, tag="veil/for-user.1"):
 class ExecInput(Message, frozen=True, tag="veil/exec-input.1"):
     """Carries input, its end, a terminal's new size (0 for none), or the end of the session.
 
-    It is answered when the command has taken it.
+    The winner answers once the command has accepted it.
     """
 
     session: Bytes16
@@ -106,7 +106,7 @@ class ExecNext(Message, frozen=True, tag="veil/exec-next.1"):
 class ExecOutput(Message, frozen=True, tag="veil/exec-output.1"):
     """Answers each request of the home node with the next output, empty while there is none, and at the end the exit code.
 
-    ``error`` is the class of an error of the house, with what it says: the mesh carries no errors.
+    ``error`` names the class of a Veil error, and ``message`` and ``hint`` have its text: the mesh carries no errors.
     """
 
     stream: Annotated[int, Meta(ge=0, le=2)] = 0

@@ -13,10 +13,10 @@ from veil.wire.scalars import Bytes32, OptionalDigest, UInt
 from veil.wire.signed import Signed
 
 RUNS_MIN = 2
-"""With one run nothing is opened, so only twins play a single one."""
+"""With one run nothing is opened, so only twins, who check each other in pairs, make a single run."""
 
 RUNS_MAX = 64
-"""Time grows with the runs, and a cheat's chance only falls as their inverse: so many take hours."""
+"""Time grows with the runs, and a cheat's chance only falls as their inverse: this many runs take hours."""
 
 ATTACHMENT_MAX_BYTES = 256 * 1024
 """An accusation has room for an epoch's draft, or for a message of curve points. Larger messages have no invalid values."""
@@ -107,7 +107,7 @@ class DealerNotice(Message, frozen=True, tag="veil/dealer-notice.1"):
 
 
 class DealerAccusation(Message, frozen=True, tag="veil/dealer-accusation.1"):
-    """Claims that signed headers prove a cheat. Whom they convict is for the reader to find."""
+    """Claims that signed headers prove a cheat. The reader works out which dealer has cheated."""
 
     ceremony: Bytes32
     charge: Charge

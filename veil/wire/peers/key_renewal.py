@@ -60,7 +60,7 @@ class StandingConsent(Message, frozen=True, tag="veil/standing-consent.1"):
     """Records that this node's operator agrees to renewals."""
 
     nonce: Bytes16
-    """Differs each time, so that the node sees when its operator has agreed again."""
+    """It differs each time, so that the node sees when its operator has agreed again."""
 
 
 class MembershipTerms(Message, frozen=True, tag="veil/membership-terms.1"):
@@ -81,14 +81,14 @@ class BegunRenewal(Message, frozen=True, tag="veil/begun-renewal.1"):
     """How often the node has started its dealer."""
     made: OptionalDigest = b""
     stopped: str = ""
-    """Why only the operator can go on."""
+    """Why the renewal has stopped until the operator acts."""
 
 
 class RenewalRecord(Message, frozen=True, tag="veil/renewal-record.1"):
     """Holds what a member remembers of renewals across restarts."""
 
     nonce: bytes = b""
-    """That of the standing consent under which the node counts."""
+    """The nonce of the standing consent under which the node keeps these counts."""
     unusual: UInt = 0
     """How many unusual ceremonies it has begun in a row."""
     followed: OptionalDigest = b""

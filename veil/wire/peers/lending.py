@@ -12,13 +12,14 @@ from veil.wire.placement.rounds import Index, InstanceStatus
 from veil.wire.scalars import Bytes32, NamespaceField, OptionalDigest, UInt
 
 GUESTS = "guests/1"
-"""Answers a GuestsQuestion of the same organisation with a GuestList, or with nothing if the asker has that list."""
+"""This protocol answers a GuestsQuestion of the same organisation with a GuestList; with nothing if the asker has that list.
+"""
 
 STATEMENT = "usage-statement/1"
-"""Answers a borrower's StatementQuestion with a UsageStatement."""
+"""This protocol answers a borrower's StatementQuestion with a UsageStatement."""
 
 SUMS = "usage-sums/1"
-"""Answers a SumsQuestion of the same organisation with UsageSums."""
+"""This protocol answers a SumsQuestion of the same organisation with UsageSums."""
 
 TEXT_MAX_CHARS = 256
 STEPS_MAX = 64
@@ -26,13 +27,13 @@ STEPS_MAX = 64
 
 _Text = Annotated[str, Meta(max_length=TEXT_MAX_CHARS)]
 _Images = Annotated[tuple[tuple[_Text, _Text], ...], Meta(max_length=CONTAINERS_MAX)]
-"""The name and the image of each container."""
+"""Holds the name and the image of each container."""
 
 _Moment = Annotated[int, Meta(ge=0, lt=2**46)]
-"""Unix milliseconds that a date can show."""
+"""Holds Unix milliseconds, in a range that can be shown as a date."""
 
 _Hours = Bytes32
-"""Hours of a core, of a GiB of memory, of a GPU and of a GiB of disk, as four big-endian doubles."""
+"""Holds the hours of a core, of a GiB of memory, of a GPU and of a GiB of disk, as four big-endian doubles."""
 
 
 class GuestsQuestion(Message, frozen=True, tag="veil/guests-question.1"):

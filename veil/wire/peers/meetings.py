@@ -1,7 +1,7 @@
 """Defines the messages of a rendezvous: a node whose services cannot be dialled waits at a node that others can reach.
 
-A node that wants to reach one asks it over the mesh to wait (ServiceWanted): at the asker's own port, or at that of a third that
-both reach and that has agreed (ServiceMeetingAsked). The third sees ciphertext alone.
+A *seeker* is a node that wants to reach such a *waiter*. It asks the waiter over the mesh to wait (ServiceWanted): at the asker's
+own port, or at that of a third that both reach and that has agreed (ServiceMeetingAsked). The third sees ciphertext alone.
 """
 
 from typing import Annotated

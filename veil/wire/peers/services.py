@@ -1,7 +1,7 @@
 """Lets nodes reach the replicas of a workload by its name, wherever they run.
 
 A node that runs an Instance of a namespace asks a home node what else there is (ServicesQuestion), and connects to the nodes that
-run it with a ServiceOpen, or for a Pod's address with an AddressOpen. What proves that it may is a ServiceTicket of a home node.
+run it with a ServiceOpen, or for a Pod's address with an AddressOpen. A ServiceTicket from a home node proves that it may.
 """
 
 import hashlib
@@ -24,10 +24,13 @@ from veil.wire.scalars import Bytes32, NamespaceField, OptionalDigest, UInt
 from veil.wire.signed import Signed
 
 NAMES_DEPOSIT = "names-deposit/1"
-"""Takes a NamesDeposit, and answers nothing."""
+"""This protocol accepts a NamesDeposit, and answers nothing."""
 
 STANDBY_NAMES = "standby-names/1"
-"""Answers a StandbyQuestion with a StandbyAnswer, or with nothing while the member does not stand in for the asker."""
+"""This protocol answers a StandbyQuestion with a StandbyAnswer.
+
+The answer is empty while the member does not stand in for the asker's home nodes.
+"""
 
 HELD_MAX = 32768
 """How many replicas of one namespace the committee lists: about as many as a message holds."""
@@ -35,7 +38,7 @@ HELD_MAX = 32768
 SERVICES_MAX = 4096
 """How many services one namespace may have.
 
-All of them with all their replicas are not more than a message holds as long as most are small.
+All of them, with all their replicas, fit into one message as long as most are small.
 """
 
 SERVICE_PORTS_MAX = 256
@@ -51,7 +54,7 @@ CLIENT_MAX_CHARS = 45
 """How long a client's address may be: as long as one of IPv6."""
 
 PADDED_BYTES = 1024
-"""An answer's size is a multiple of it, and so tells little of what is in it."""
+"""An answer's size is a multiple of it, and so reveals little of its content."""
 
 SMALL_PADDED_BYTES = 64
 """The same for a small member, which pays for each byte. Its line shows when the namespace's names change."""
@@ -193,7 +196,7 @@ class StandbyQuestion(Message, frozen=True, tag="veil/standby-question.1"):
 
 
 class HeldReplica(Message, frozen=True, tag="veil/held-replica.1"):
-    """Names a replica, its holder, and what that has reported."""
+    """Names a replica, its holder, and what the holder has reported."""
 
     peer: Bytes32
     object_id: Bytes32
@@ -278,7 +281,7 @@ class PreparedAnswer:
         self.services = tuple(services or ())
         policy_pieces = _policy_pieces(policies)
         self.policies = b"" if policies is None else b"".join(policy_pieces)
-        """NamespacePolicies; empty for none."""
+        """The encoded NamespacePolicies; empty for none."""
         parts = [_array_head(len(ServicesAnswer.__struct_fields__) + 1), canonical(ServicesAnswer.__struct_config__.tag)]
         parts += [canonical(None)] if services is None else [_array_head(len(services)), *encoded]
         parts += policy_pieces
@@ -307,8 +310,8 @@ class PreparedAnswer:
 
 def _padding(before_bytes: int, padded_bytes: int = PADDED_BYTES) -> bytes:
     """Returns the last field of an answer whose other fields take ``before_bytes``."""
-    least = before_bytes + len(canonical(bytes(padded_bytes)))
-    return canonical(bytes(padded_bytes + -least % padded_bytes))
+    unpadded_bytes = before_bytes + len(canonical(bytes(PADDED_BYTES)))
+    return canonical(bytes(PADDED_BYTES + -unpadded_bytes % PADDED_BYTES))
 
 
 def _policy_pieces(policies: EncodedPolicies | None) -> list[bytes]:

@@ -1,4 +1,4 @@
-"""Lets a home node ask the node that acts for a namespace's GitSources how they are, and what happened to them."""
+"""Lets a home node ask the node that acts for a namespace's GitSources for their status and their events."""
 
 from typing import Annotated
 

@@ -16,7 +16,7 @@ from veil.wire.placement.rounds import PendingReason, Reason, Renew, RenewReply
 from veil.wire.scalars import UInt
 
 STATUS = "status/1"
-"""Answers a StatusBatch with StatusAcks. Both are padded to a class of sizes."""
+"""This protocol answers a StatusBatch with StatusAcks. Both are padded to a class of sizes."""
 
 
 class StatusDetails(Message, frozen=True, tag="veil/status-details.1"):
@@ -40,7 +40,7 @@ class StatusRecord(Message, frozen=True, tag="veil/status-record.1"):
 
 
 StatusEntry = StatusRecord | UInt
-"""A record, or the number of one that the receiver has acknowledged and that is still true."""
+"""An entry is a record, or the number of one that the receiver has acknowledged and that is still true."""
 
 
 class StatusBatch(Message, frozen=True, tag="veil/status-batch.1"):

@@ -18,7 +18,7 @@ TASK_NEWS = "task-news/1"
 
 ORDERS_MAX = 12
 REPORTS_MAX = 64
-"""So many of the largest orders, and of the largest reports, fit into one message."""
+"""This many of the largest orders, or of the largest reports, fit into one message."""
 
 TICKETS_MAX = 8192
 
@@ -51,7 +51,7 @@ class TaskOrder(Message, frozen=True, tag="veil/task-order.1"):
 
 
 class TaskReport(Message, frozen=True, tag="veil/task-report.1"):
-    """Says how one run fares."""
+    """Reports the state of one run."""
 
     ticket: Bytes16
     status: InstanceStatus
@@ -62,14 +62,16 @@ class TasksQuestion(Message, frozen=True, tag="veil/tasks-question.1"):
     """Starts and drops runs, and asks for news."""
 
     turn: Annotated[bytes, Meta(max_length=16)] = b""
-    """That of the last answer, whose reports the asker has recorded. With any other the host does nothing of this question, so
-    one that arrives late starts nothing again."""
+    """Repeats the ``turn`` of the last answer, whose reports the asker has recorded.
+
+    With any other value the host ignores this question's orders, so a question that arrives late starts nothing again.
+    """
     start: Annotated[tuple[TaskOrder, ...], Meta(max_length=ORDERS_MAX)] = ()
     drop: _Tickets = ()
     expected: _Tickets = ()
     """The runs that the host has accepted, and that have not ended."""
     stop: Annotated[tuple[tuple[Bytes16, _GraceSeconds], ...], Meta(max_length=TICKETS_MAX)] = ()
-    """The runs of deleted Pods with ``once``, each with its grace period. The host reports them to their ends."""
+    """The runs of deleted Pods with ``once``, each with its grace period. The host reports on them until they end."""
 
 
 class TasksAnswer(Message, frozen=True, tag="veil/tasks-answer.1"):
@@ -86,7 +88,7 @@ class TasksAnswer(Message, frozen=True, tag="veil/tasks-answer.1"):
 
 
 class HostedTask(Message, frozen=True, tag="veil/hosted-task.1"):
-    """Is a host's record of a run. Once that has ended, its order has lost template and figures."""
+    """Holds a host's record of a run. Once the run has ended, its order is kept without template and figures."""
 
     order: TaskOrder
     home: Bytes32

@@ -1,4 +1,4 @@
-"""A holder gets the keys to changed ConfigMaps and Secrets from a home node, or while all are off from the committee."""
+"""Lets a holder get the keys to changed ConfigMaps and Secrets from a home node, or from the committee while all are off."""
 
 from typing import Annotated
 
@@ -16,7 +16,7 @@ KEYS_MAX = 1024
 
 
 class ObjectKeysQuestion(Message, frozen=True, tag="veil/object-keys-question.1"):
-    """Asks for the keys to what a replica's template names. The record proves that the sender holds it."""
+    """Asks for the keys to what a replica's template names. The record proves that the sender holds the replica."""
 
     record: StatusRecord
 

@@ -17,7 +17,7 @@ CONTAINERS_MAX = 4096
 
 
 class UseQuestion(Message, frozen=True, tag="veil/use-question.1"):
-    """Asks what the replicas of these workloads use that run on the receiver."""
+    """Asks how much the receiver's replicas of these workloads use."""
 
     objects: Annotated[tuple[Bytes32, ...], Meta(max_length=OBJECTS_MAX)]
 

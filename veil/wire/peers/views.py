@@ -9,7 +9,7 @@ from veil.wire.placement.rounds import AnyBound, Index, InstanceStatus
 from veil.wire.scalars import Bytes16, Bytes32, NamespaceField, OptionalDigest, UInt
 
 NAME_KEY = "name-key/1"
-"""Answers a NameKeyQuestion with a NameKeyAnswer."""
+"""This protocol answers a NameKeyQuestion with a NameKeyAnswer."""
 
 KEYS_MAX = 2
 """How many keys one workload has: to its resources, and to its template where that is confidential."""
@@ -47,7 +47,7 @@ class ViewedWorkload(Message, frozen=True, tag="veil/viewed-workload.1"):
 
 
 class ViewAnswer(Message, frozen=True, tag="veil/view-answer.1"):
-    """Carries one page, in the order of ids; ``workloads`` is None where it is the known one."""
+    """Carries one page, in the order of ids; ``workloads`` is None if the asker has that page already."""
 
     workloads: tuple[ViewedWorkload, ...] | None
     more: bool

@@ -15,7 +15,7 @@ _Queues = Annotated[tuple[UInt, ...], Meta(max_length=QUEUES_MAX)]
 
 
 class RoundQueue(Message, frozen=True, tag="veil/round-queue.1"):
-    """A coordinator tells each committee member what it has for the committee to do. It replaces the one before."""
+    """A coordinator tells each committee member what work it has for the committee. Each message replaces the last."""
 
     number: UInt
     """Grows with each of these messages, also across restarts."""

@@ -9,7 +9,7 @@ from veil.wire.placement.rounds import Leaf
 from veil.wire.scalars import Bytes16, Bytes32, Bytes64
 
 SIGNATURES_MAX = 3 * 64
-"""The largest committees of the last, the active and the next key epoch."""
+"""How many signatures one leaf may have: those of the largest committees of the last, the active and the next key epoch."""
 
 LEAVES_MAX = 256
 """How many leaves one message endorses."""
@@ -25,14 +25,14 @@ class Endorsement(Message, frozen=True, tag="veil/endorsement.1"):
     """The leaf's hash."""
     uid: Bytes16
     life: bytes
-    """With the workload's uid and its namespace's life, it is void for a later object of the same name."""
+    """The workload's uid and its namespace's life make the endorsement void for a later object of the same name."""
 
 
 class Endorsements(Message, frozen=True, tag="veil/endorsements.1"):
     """Holds the signatures that a node has collected for one leaf."""
 
     signatures: Annotated[tuple[tuple[Bytes32, Bytes64], ...], Meta(max_length=SIGNATURES_MAX)] = ()
-    """Each member with its signature under the Endorsement."""
+    """Pairs each member with its signature under the Endorsement."""
 
 
 UNENDORSED = Endorsements()

@@ -41,16 +41,16 @@ class Holding(Message, frozen=True, tag="veil/holding.1"):
     digest: Bytes32
     """The SHA-256 of the sorted names of all that the node holds now."""
     freed: Annotated[tuple[Leaf, ...], Meta(max_length=HELD_MAX)] = ()
-    """Its former replicas that run at most once, and may be placed again anyway."""
+    """The node's former replicas that run at most once, and may be placed again anyway."""
     succeeded: Annotated[tuple[Leaf, ...], Meta(max_length=HELD_MAX)] = ()
-    """Its replicas that run at most once, and have just succeeded."""
+    """The node's replicas that run at most once, and have just succeeded."""
 
 
 class EndorsedHolding(Holding, frozen=True, tag="veil/holding.2"):
     """Adds the endorsements that the node has collected, and so asks for the member's own where that is missing."""
 
     endorsements: Annotated[tuple[Endorsements, ...], Meta(max_length=HELD_MAX)] = ()
-    """One item for each of ``added``."""
+    """Has one item for each of ``added``."""
     moving: Annotated[tuple[Bytes32, ...], Meta(max_length=HELD_MAX)] = ()
     """The names of all claims that the node wants to hand over. They need endorsements, and keep no other node waiting."""
 
@@ -68,7 +68,7 @@ class HeldElsewhere(Message, frozen=True, tag="veil/held-elsewhere.1"):
     round: Bytes16
     replicas: Replicas
     ended: Annotated[tuple[tuple[Index, bool], ...], Meta(max_length=REPLICAS_PER_ROUND_MAX)] = ()
-    """Those whose one run is over or lost, each with whether it has succeeded."""
+    """The replicas whose one run is over or lost, each with whether it has succeeded."""
 
 
 class HolderQuestion(Message, frozen=True, tag="veil/holder-question.1"):

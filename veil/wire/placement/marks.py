@@ -18,10 +18,10 @@ BOX_MAX_BYTES = 64_000
 """How long a box may be: 64 of them fit into one message. With 13 members of which 11 decrypt, a box has 2.5 KB."""
 
 Box = Annotated[bytes, Meta(max_length=BOX_MAX_BYTES)]
-"""A Signed MarkPart, sealed to its candidate."""
+"""A box is a Signed MarkPart, sealed to its candidate."""
 
 Parts = Annotated[tuple[Signed, ...], Meta(min_length=1, max_length=64)]
-"""The Signed MarkParts of one candidate, from members of one quorum."""
+"""Holds the Signed MarkParts of one candidate, from members of one quorum."""
 
 
 class MarkPart(Message, frozen=True, tag="veil/mark-part.1"):
@@ -67,7 +67,7 @@ class MarkAnswer(Message, frozen=True, tag="veil/mark-answer.1"):
     disputed: bool = False
     """True if the boxes were unreadable or contradicted each other, whatever the mark is."""
     padding: bytes = b""
-    """Zeros that make an answer without parts as long as one with them."""
+    """These zeros make an answer without parts as long as one with them."""
 
 
 class MarkKeyRequest(Message, frozen=True, tag="veil/mark-key-request.1"):

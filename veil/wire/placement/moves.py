@@ -1,4 +1,4 @@
-"""A draining node asks whether its replicas may leave now. The answer names a rule, and no other replica or budget."""
+"""Lets a draining node ask whether its replicas may leave now. The answer names a rule, and no other replica or budget."""
 
 from typing import Annotated, Literal
 
@@ -12,7 +12,7 @@ MOVE_TURNS = "move-turns/1"
 TURNS_MAX = 1024
 
 MoveVerdict = Literal["Granted", "ReplicasUnavailable", "DisruptionBudget", "BudgetUnknown", "Unjudged"]
-"""``Unjudged``: the node that was asked does not decide this, or does not know the sender as the replica's holder."""
+"""``Unjudged`` means that the node that was asked does not decide this, or does not know the sender as the replica's holder."""
 
 
 class TurnsQuestion(Message, frozen=True, tag="veil/turns-question.1"):

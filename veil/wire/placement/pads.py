@@ -1,4 +1,4 @@
-"""Describes what nodes say about pads (docs/internals/pads.md): batches before any round, differences in one, and demands."""
+"""Defines the messages about pads (docs/internals/pads.md): batches before any round, differences during one, and demands."""
 
 from typing import Annotated
 
@@ -17,7 +17,7 @@ class Difference(Message, frozen=True, tag="veil/difference.1"):
     batch: Bytes32
     """Digest of the batch's content."""
     place: Annotated[bytes, Meta(min_length=2, max_length=2)]
-    """The pad's place in its batch, big-endian: a number would make some messages longer. No other round has the same."""
+    """The pad's place in its batch, big-endian: a number would make some messages longer. No other round uses this pad."""
     difference: Annotated[bytes, Meta(max_length=4096)]
 
 
@@ -63,7 +63,7 @@ class PaddedDemand(Message, frozen=True, tag="veil/padded-demand.1"):
     path: Annotated[tuple[Bytes32, ...], Meta(max_length=16)]
     """The Merkle path from the pad's digest to the root."""
     vouchers: Annotated[tuple[tuple[int, Bytes64], ...], Meta(max_length=64)]
-    """The signatures by committee member, ascending from 1: as many as decrypt."""
+    """The signatures by committee member, ascending from 1: as many as it takes to decrypt."""
     difference: Annotated[bytes, Meta(max_length=4096)]
     seed: Bytes32
     """The pad's seed, for a node that has the content key of the figures."""

@@ -13,7 +13,7 @@ RENEWALS_MAX = 256
 
 
 class Renewals(Message, frozen=True, tag="veil/renewals.1"):
-    """A winner sends its renewals to a node that should hear of what it holds."""
+    """A winner sends its renewals to a node that needs to know which replicas it holds."""
 
     renewals: Annotated[tuple[Signed, ...], Meta(min_length=1, max_length=RENEWALS_MAX)]
     """Each item is a Signed Renew."""

@@ -17,19 +17,20 @@ from veil.wire.signed import Signed
 
 CANDIDATES_MAX = 64
 REPLICAS_PER_ROUND_MAX = 32
-"""How many replicas of one workload one round places: its decision orders all candidates, so that more cost only offers."""
+"""How many replicas of one workload one round places: its decision orders all candidates, so further replicas cost only offers.
+"""
 
 REASON_MAX_CHARS = 200
 
 Reason = Annotated[str, Meta(max_length=REASON_MAX_CHARS)]
 Index = Annotated[int, Meta(ge=0, lt=1000)]
 Replicas = Annotated[tuple[Index, ...], Meta(min_length=1, max_length=REPLICAS_PER_ROUND_MAX)]
-"""The numbers of a round's replicas, ascending."""
+"""Holds the numbers of a round's replicas, ascending."""
 
 Member = Annotated[int, Meta(ge=1, le=64)]
-"""A committee member's Shamir index."""
+"""Names a committee member by its Shamir index."""
 Members = Annotated[tuple[Annotated[int, Meta(ge=1)], ...], Meta(min_length=1, max_length=64)]
-"""Several such indices. Their reader compares them with the size of the committee."""
+"""Holds several such indices. Their reader compares them with the size of the committee."""
 
 Place = Annotated[int, Meta(ge=0, lt=CANDIDATES_MAX)]
 """Where a candidate stands in the order that the round decided, from 0."""
@@ -56,9 +57,9 @@ class Open(Message, frozen=True, tag="veil/open.2"):
     """The candidates in the beacon's order, which sets their circuit positions and breaks ties (not so in a DrawnOpen)."""
     expires_s: UInt
     excluded: Annotated[tuple[Bytes32, ...], Meta(max_length=CANDIDATES_MAX)] = ()
-    """Active nodes left out; members are told why (:class:`Exclusions`), others only that they are."""
+    """The active nodes that the round leaves out. Only committee members learn why (:class:`Exclusions`)."""
     optimistic: bool = False
-    """Candidates round what they have free up by one size, because nobody fitted otherwise. They still check exactly."""
+    """True if candidates round their free room up by one size, because no node fitted otherwise. They still check exactly."""
 
     def key_of(self, replica: int) -> ReplicaKey:
         """Returns the key of one of its replicas."""
@@ -84,10 +85,10 @@ class Commit(Message, frozen=True, tag="veil/commit.1"):
 
 
 class MissingContents(Message, frozen=True, tag="veil/missing.1"):
-    """Tells a committee member what has not come, which that member may have or get.
+    """Tells a committee member what has not arrived, which that member may have or may be able to get.
 
-    Of commitments, by the round's coordinator: the member asks those candidates too, and passes on what they answer. Of
-    telemetry, by another member: it passes on what it has.
+    The round's coordinator sends it for commitments: the member asks those candidates too, and passes on what they answer.
+    Another member sends it for telemetry: the receiver passes on what it has.
     """
 
     open: Signed
@@ -129,8 +130,11 @@ class Exclusion(Message, frozen=True, tag="veil/exclusion.1"):
     round: Annotated[bytes, Meta(max_length=16)] = b""
     """The earlier round of the same workload in which the node showed the reason; empty for ``Gone``."""
     word: Signed | None = None
-    """What not everybody can see, as signed: the Withheld of a committee member that names the node; for ``Refused`` the node's
-    own Decline, or its Accept of some replicas only."""
+    """Holds the signed evidence for a reason that not every member can see.
+
+    That is the Withheld of a committee member that names the node. For ``Refused`` it is the node's own Decline, or its Accept of
+    only some replicas.
+    """
 
 
 class Exclusions(Message, frozen=True, tag="veil/exclusions.1"):
@@ -152,12 +156,15 @@ class ReleaseRequest(Message, frozen=True, tag="veil/release-request.2"):
     evaluation: OptionalDigest
     """The digest of the result ciphertexts as reported by a member, empty in the first request of a round."""
     members: Members
-    """The quorum: the 1-based Shamir indices of the members asked, sorted. A partial is made for each of its threshold-sized
-    subsets, so that with one member more than the threshold a wrong one shows, and with two more it can be named."""
+    """The quorum: the 1-based Shamir indices of the members asked, sorted.
+
+    A partial is made for each of its threshold-sized subsets, so that with one member more than the threshold a wrong one shows,
+    and with two more it can be named.
+    """
 
 
 class Partial(Message, frozen=True, tag="veil/partial.1"):
-    """Holds a committee member's partial decryption of the result it evaluated itself; it is small, so others can be shown it."""
+    """Holds a committee member's partial decryption of the result it evaluated itself; it is small enough to pass on."""
 
     round: Bytes16
     member: Member
@@ -178,19 +185,19 @@ class Release(Message, frozen=True, tag="veil/release.1"):
 
 
 class Withheld(Message, frozen=True, tag="veil/withheld.1"):
-    """A committee member tells the coordinator that it does not release, and why (a stable reason, then words)."""
+    """A committee member tells the coordinator that it does not release, and why (a stable reason, then a message)."""
 
     round: Bytes16
     reason: Reason
     message: Reason = ""
     peers: Annotated[tuple[Bytes32, ...], Meta(max_length=CANDIDATES_MAX)] = ()
-    """The nodes that it is about: whose telemetry is missing, or is a copy; who is left out without a reason."""
+    """The nodes that the reason is about: those whose telemetry is missing or a copy, or that are left out without a reason."""
 
 
 class Over(Message, frozen=True, tag="veil/over.1"):
     """The coordinator tells a member that was asked and has not answered that it no longer waits for its part.
 
-    It saves work and a decision, nothing depends on it: a node that does not know the message drops it.
+    It only saves work and a decision, and nothing depends on it: a node that does not know the message drops it.
     """
 
     round: Bytes16
@@ -206,8 +213,10 @@ class Offer(Message, frozen=True, tag="veil/offer.3"):
     checked: bool
     """True if more key holders than needed agreed on the decision."""
     held: bool = False
-    """Another node still runs the replicas and wants to be rid of them: they start here when the coordinator says that it has
-    stopped (``informed``)."""
+    """True if another node still runs the replicas and wants to hand them over.
+
+    They start here when the coordinator says that it has stopped (``informed``).
+    """
 
 
 class ContentKeyShare(Message, frozen=True, tag="veil/key-share.1"):
@@ -310,7 +319,7 @@ class Countersigned(Message, frozen=True, tag="veil/countersigned.1"):
 
 
 AnyBound = Bound | Countersigned
-"""What shows that a replica is bound to a node. Only clusters with a state channel have the second."""
+"""Either of these proves that a replica is bound to a node. Only clusters with a state channel have the second."""
 
 
 class KeyRequest(Message, frozen=True, tag="veil/key-request.2"):
@@ -359,7 +368,7 @@ class Transcript(Message, frozen=True, tag="veil/round-transcript.2"):
 
 
 class InstanceStatus(Message, frozen=True, tag="veil/instance-status.1"):
-    """Holds what the winner (or, before there is one, the coordinator) says of one replica. No figures of capacity or demand."""
+    """Holds what the winner, or before that the coordinator, reports of one replica. It has no figures of capacity or demand."""
 
     phase: Literal["Pending", "Creating", "Running", "Succeeded", "Failed", "Terminating"]
     reason: Reason = ""
@@ -377,7 +386,7 @@ class InstanceStatus(Message, frozen=True, tag="veil/instance-status.1"):
 
     @property
     def waits(self) -> bool:
-        """True if no container runs yet, or any more until its node may start it."""
+        """True if no container runs: the replica is Pending, or waits for a claim before its node may start it."""
         return self.phase == "Pending" or self.reason == "WaitingForClaim"
 
 
@@ -390,7 +399,7 @@ class Renew(Message, frozen=True, tag="veil/renew.3"):
     bound: AnyBound
     status: InstanceStatus
     moving: bool = False
-    """Its node is being drained: it runs on until another node is ready to take it over."""
+    """True if its node is being drained: the replica keeps running until another node is ready to take it over."""
 
 
 class RenewReply(Message, frozen=True, tag="veil/renew-reply.2"):
@@ -398,13 +407,16 @@ class RenewReply(Message, frozen=True, tag="veil/renew-reply.2"):
 
     keep: bool
     reason: Reason = ""
-    """Why it is to stop; of a replica that is to move, why it has not been taken over yet."""
+    """Why it is to stop; for a replica that is to move, why it has not been taken over yet."""
     informed: bool = False
-    """The author acts for the shard and has listened for a lease: with ``keep`` it says that nobody else holds the replica."""
+    """True if the author acts for the shard and has listened for a whole lease.
+
+    With ``keep``, no other node holds the replica.
+    """
 
 
 class PendingReason(Message, frozen=True, tag="veil/pending.1"):
-    """The coordinator tells home nodes what keeps a replica unplaced, in the words of a condition. Never a figure."""
+    """The coordinator tells home nodes what keeps a replica unplaced, in the words of a condition. It never has a figure."""
 
     object_id: Bytes32
     generation: UInt
@@ -432,7 +444,7 @@ def read_bound(content: bytes) -> AnyBound:
 
 
 def round_name(opened: Open, coordinator: PeerId) -> RoundId:
-    """Returns the name of the round that ``coordinator`` opens so: other contents, or another author, make another round."""
+    """Returns the name of the round that ``coordinator`` opens with ``opened``. Other contents or authors give other names."""
     return RoundId(sha256(b"veil/round.3" + coordinator + encode(replace(opened, round=bytes(16))))[:16])
 
 

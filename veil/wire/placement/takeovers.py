@@ -19,7 +19,7 @@ class Takeover(Message, frozen=True, tag="veil/takeover.1"):
     replicas: Replicas
     epoch: UInt
     places: Annotated[tuple[Bound, ...], Meta(min_length=1, max_length=REPLICAS_PER_ROUND_MAX)]
-    """For each replica the placement whose place it takes. All name one node."""
+    """Has for each replica the placement whose place it takes. All name one node."""
     expires_s: UInt
 
 
@@ -37,7 +37,7 @@ class OfferedPlaces(Message, frozen=True, tag="veil/offered-places.1"):
 
     object_id: Bytes32
     places: Annotated[tuple[Bound, ...], Meta(max_length=REPLICAS_PER_ROUND_MAX)]
-    """None while a pool for them is being placed: the workload's replicas then wait."""
+    """Is empty while a pool for them is being placed: the workload's replicas then wait."""
 
 
 class PoolWanted(Message, frozen=True, tag="veil/pool-wanted.1"):

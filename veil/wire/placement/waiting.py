@@ -32,6 +32,6 @@ class StillWaiting(Message, frozen=True, tag="veil/still-waiting.1"):
     optimistic: bool
     due_in_s: UInt
     earliest_in_s: UInt
-    """When news of room may bring the next attempt forward."""
+    """After how many seconds news of free room may bring the next attempt forward."""
     owed_s: UInt
     """How long it takes until the decisions about them are paid for."""

@@ -28,7 +28,7 @@ _NUMBERS = {
 _ENDED, _DATA = "veil.dev/ended", "veil.dev/data"
 
 STEERING_LABELS = {**_FLAGS, **_NUMBERS, _ENDED: "ended", _DATA: "places"}
-"""The fields of :class:`Steering` by the labels that stand for them."""
+"""Maps each such label to the field of :class:`Steering` that it stands for."""
 
 PLACES_MAX = 16
 """How many replicas with data have room for their places in one label."""
@@ -81,9 +81,9 @@ class EnvelopeV4(ReleasedForm, frozen=True, tag="veil/envelope.4"):
     @classmethod
     def of(cls, envelope: _Envelope) -> "EnvelopeV4":
         """Returns ``envelope`` in this form. Raises LimitExceeded where this form has no room for it."""
-        marks, selector = _labels(envelope.steering), envelope.selected_labels
-        if len(envelope.labels | marks) > LABELS_MAX:
-            room = LABELS_MAX - len(marks)
+        steering_labels, selector = _labels(envelope.steering), envelope.selected_labels
+        if len(envelope.labels | steering_labels) > LABELS_MAX:
+            room = LABELS_MAX - len(steering_labels)
             raise LimitExceeded(
                 f"at most {room} labels fit beside the fields of this {envelope.kind} that are labels on the chain"
             )
@@ -91,8 +91,8 @@ class EnvelopeV4(ReleasedForm, frozen=True, tag="veil/envelope.4"):
             raise LimitExceeded(f"at most {LABELS_MAX - 1} entries of nodeSelector fit beside a runtime class")
         if len(envelope.steering.places) > PLACES_MAX:
             raise LimitExceeded(f"at most {PLACES_MAX} replicas can have data")
-        same = {name: getattr(envelope, name) for name in cls.__struct_fields__}
-        return cls(**same | {"labels": envelope.labels | marks, "node_selector": selector})
+        shared_fields = {name: getattr(envelope, name) for name in cls.__struct_fields__}
+        return cls(**shared_fields | {"labels": envelope.labels | steering_labels, "node_selector": selector})
 
 
 def _labels(steering: Steering) -> dict[str, str]:

@@ -1,4 +1,4 @@
-"""In the released node info, the node's host name and what it offers are among its labels."""
+"""Defines the node info of releases up to 0.3.0, which has the node's host name and its offers among its labels."""
 
 import re
 from typing import Annotated, Protocol
@@ -36,11 +36,11 @@ class NodeInfoV3(ReleasedForm, frozen=True, tag="veil/node-info.3"):
 
     def present_fields(self) -> Fields:
         """Returns fields whose ``all_labels`` are exactly these labels: administrators vouch for their digest."""
-        given = sorted(name for name, value in self.labels.items() if value == GIVEN)
+        set_labels = sorted(name for name, value in self.labels.items() if value == GIVEN)
         offers = NodeOffers(
-            ports=tuple(sorted(ports for name in given if (ports := _ports(name)))),
-            runtime_classes=tuple(name.removeprefix(RUNTIME_LABEL) for name in given if name.startswith(RUNTIME_LABEL)),
-            **{field: label in given for label, field in FLAG_LABELS.items()},  # type: ignore[arg-type]
+            ports=tuple(sorted(ports for name in set_labels if (ports := _ports(name)))),
+            runtime_classes=tuple(name.removeprefix(RUNTIME_LABEL) for name in set_labels if name.startswith(RUNTIME_LABEL)),
+            **{field: label in set_labels for label, field in FLAG_LABELS.items()},  # type: ignore[arg-type]
         )
         hostname = self.labels.get(HOSTNAME_LABEL, "")
         derived = {*offers.labels, *([HOSTNAME_LABEL] if hostname else [])}
@@ -56,6 +56,6 @@ class NodeInfoV3(ReleasedForm, frozen=True, tag="veil/node-info.3"):
 
 
 def _ports(label: str) -> tuple[int, int] | None:
-    found = _PORTS.fullmatch(label)
-    ports = (int(found[1]), int(found[2] or found[1])) if found else None
+    match = _PORTS.fullmatch(label)
+    ports = (int(match[1]), int(match[2] or match[1])) if match else None
     return ports if ports and ports_label(*ports) == label else None

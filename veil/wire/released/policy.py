@@ -1,6 +1,6 @@
 """Holds the released forms of the cluster's policy.
 
-Each added fields, and nodes of the releases before it read no policy then.
+Each form adds fields. Nodes of a release before a form cannot read a policy in that form at all.
 """
 
 from typing import Annotated, Literal

@@ -1,4 +1,4 @@
-"""In the released resources, the room for a replica's data and each need of the machine are entries among the containers.
+"""Defines the resources of releases up to 0.3.0, where the room for data and each need are entries among the containers.
 
 No container's name is empty or begins with a colon. Each such entry asks for one byte of memory, because a container without any
 gets the default.

@@ -1,4 +1,4 @@
-"""Reads the facts that 0.8.0 sends or stores only as words. Other code asks here, and searches no message of Veil's.
+"""Reads the facts that 0.8.0 sends or stores only in the text of messages. No other code may search Veil's messages.
 
 Nodes and commands of 0.8.0 read these words too, so they never change. Add nothing here: a new fact gets a field.
 """
