@@ -76,7 +76,7 @@ class Update(Message, frozen=True, tag="veil/channel-update.1"):
     """The chain's newest block when the update was written. The writer's rights and the home nodes count as of this block."""
     rows: Annotated[tuple[Row, ...], Meta(max_length=ROWS_MAX)]
     dropped: Annotated[tuple[tuple[Kind, Bytes32], ...], Meta(max_length=ROWS_MAX)]
-    """The deleted objects that the ledger forgets in this step, because it has many."""
+    """The objects that the ledger forgets: deleted ones if it has too many rows, or on standby those that the chain has."""
     state: Bytes32
     """Digest of the ledger after it."""
 

@@ -47,8 +47,8 @@ class TrustedSigner(Message, frozen=True, tag="veil/trusted-signer.1"):
             return {"name": self.name, "key": self.key, "fingerprint": key_fingerprint(self.key)}
         root = f"sha256:{self.trusted_root.hex()}"
         subject, caller = self.subject_and_caller
-        shown = {"name": self.name, "issuer": self.issuer, "subject": subject, "trustedRoot": root}
-        return shown | ({"repository": repository} if (repository := caller or workflow_repository(subject)) else {})
+        fields = {"name": self.name, "issuer": self.issuer, "subject": subject, "trustedRoot": root}
+        return fields | ({"repository": repository} if (repository := caller or workflow_repository(subject)) else {})
 
 
 def workflow_repository(subject: str) -> str:

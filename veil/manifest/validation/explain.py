@@ -104,8 +104,8 @@ def shown(value: Any) -> str:
 def near(name: str, known: Sequence[str]) -> str:
     """Returns the known name that was probably meant, as the end of a sentence; empty when there is none."""
     folded = {word.lower(): word for word in known} | {word.rpartition("/")[2].lower(): word for word in known}
-    found = get_close_matches(name.lower(), folded, n=1, cutoff=0.6)
-    return f", did you mean {folded[found[0]]}?" if found else ""
+    matches = get_close_matches(name.lower(), folded, n=1, cutoff=0.6)
+    return f", did you mean {folded[matches[0]]}?" if matches else ""
 
 
 def _known(known: Sequence[str]) -> str:

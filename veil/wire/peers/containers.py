@@ -1,6 +1,6 @@
 """Lets home nodes ask a replica's node for the state of each of its containers.
 
-This is not part of the replica's status, because that also goes to coordinators. They must learn neither the containers' names
+This is not part of an InstanceStatus, because that also goes to coordinators. They must learn neither the containers' names
 nor that one lacks memory.
 """
 

@@ -17,7 +17,9 @@ from veil.wire.signed import Signed
 
 CANDIDATES_MAX = 64
 REPLICAS_PER_ROUND_MAX = 32
-"""How many replicas of one workload one round places: its decision orders all candidates, so further replicas cost only offers.
+"""How many replicas of one workload one round places.
+
+Its decision orders all candidates, so further replicas cost only offers.
 """
 
 REASON_MAX_CHARS = 200
