@@ -29,7 +29,7 @@ def edit(connection: NodeConnection, words: tuple[str, ...], namespace: str) -> 
             head = ABOUT + "".join(f"# {line}\n" for line in refusal.splitlines())
             edited_text = click.edit(head + text, extension=".yaml")
             text = "".join(line for line in (edited_text or "").splitlines(keepends=True) if not line.startswith("#"))
-            if not text.strip() or text == original:
+            if not text.strip() or text.strip() == original.strip():
                 if refusal:
                     raise InvalidInput(refusal, hint="nothing was changed")
                 click.echo("no change")

@@ -178,8 +178,8 @@ def _tables(
             tables[resource] = table
     for resource, table in tables.items():
         if query.sort_by:  # rows have metadata alone
-            objects_by_name = {item["metadata"]["name"]: item for item in query.listed(client, resource)["items"]}
-            table["rows"] = query.sorted(table["rows"], lambda row: objects_by_name.get(row["object"]["metadata"]["name"], {}))  # noqa: B023
+            by_name = {_full_name(item): item for item in query.listed(client, resource)["items"]}
+            table["rows"] = query.sorted(table["rows"], lambda row: by_name.get(_full_name(row["object"]), {}))  # noqa: B023
         header, rows = table_rows(table, wide=wide, namespaces=all_namespaces and resource.namespaced)
         if not rows:
             continue
@@ -216,3 +216,7 @@ def _follow(
             click.echo(lines[0])
             is_header_done = True
         click.echo(lines[1] + note)
+
+
+def _full_name(obj: dict[str, Any]) -> tuple[str, str]:
+    return obj["metadata"].get("namespace", ""), obj["metadata"]["name"]

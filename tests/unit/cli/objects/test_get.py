@@ -64,6 +64,14 @@ async def test_edit(veil: Veil, three: FakeNode, tmp_path: Path, monkeypatch: py
     assert "spec.replicas: must be an integer" in (tmp_path / "editor.1").read_text()
     monkeypatch.setenv("VISUAL", "true")
     assert (await veil("edit", "workload/b")).out == "no change\n"
+    monkeypatch.setenv("VISUAL", "touch -d tomorrow")
+    assert (await veil("edit", "workload/b")).out == "no change\n", "it was saved as it was"
+
+
+async def test_namesakes_of_two_namespaces_sort_by_their_own_fields(veil: Veil, three: FakeNode) -> None:
+    three.store.put(a_workload("c", replicas=9) | {"metadata": {"name": "c", "namespace": "other"}})
+    rows = (await veil("get", "wl", "-A", "--sort-by=.spec.replicas", "--no-headers")).out.splitlines()
+    assert ["/".join(row.split()[:2]) for row in rows] == ["default/c", "default/b", "default/a", "other/c"]
 
 
 async def test_kinds_and_names_are_completed(veil: Veil, three: FakeNode) -> None:
