@@ -16,6 +16,9 @@ Validation = Literal["Strict", "Warn", "Ignore"]
 
 MANAGER_MAX_CHARS = 128
 
+NUMBER_MAX_DIGITS = 19
+"""Kubernetes' numbers have 64 bits."""
+
 AUDITS = ("audit", "transcript")
 """The subresources of a kind that can be audited: the report, and the transcript that this node keeps."""
 
@@ -125,6 +128,11 @@ def parse_options(query: Mapping[str, str], user_agent: str = "") -> Options:
         shows_public=shows_public,
         assumed_names=names,
     )
+
+
+def is_number(text: str) -> bool:
+    """True for a whole number of at most NUMBER_MAX_DIGITS. ``int`` raises for some thousand digits, which fit in a query."""
+    return text.isascii() and text.isdigit() and len(text) <= NUMBER_MAX_DIGITS
 
 
 def is_true(text: str) -> bool:

@@ -249,7 +249,7 @@ async def test_a_follower_gets_what_comes_and_is_let_go_at_shutdown(served: Fake
     assert pieces == [b"late\n"]
 
 
-@pytest.mark.parametrize("query", [{"tailLines": "x"}, {"sinceTime": "yesterday"}])
+@pytest.mark.parametrize("query", [{"tailLines": "x"}, {"tailLines": "9" * 5000}, {"sinceTime": "yesterday"}])
 async def test_log_options_that_cannot_be_are_refused(served: FakeNode, query: dict[str, str]) -> None:
     served.store.put(an_instance())
     async with served.client() as client:

@@ -3,6 +3,7 @@
 Replicas of a StatefulSet have a number, as db-0. A Pod that nobody owns has its own name, as web.
 """
 
+from veil.api.targets import is_number
 from veil.manifest.kubernetes.pods import is_bare
 from veil.rollout.pod_identity import SINGLE_POD
 from veil.store.objects import ObjectStore
@@ -15,7 +16,7 @@ def called(store: ObjectStore, namespace: str, name: str, kind: str = "Instance"
     if workload is None or not is_bare(workload["spec"]):
         workload_name, _, replica = name.rpartition("-")
         workload = store.find("Workload", namespace, workload_name)
-        if workload is None or not workload["spec"].get("ordered") or not replica.isdecimal():
+        if workload is None or not workload["spec"].get("ordered") or not is_number(replica):
             return None
     instances = store.grouped(kind, _replica_of).of((namespace, workload["metadata"]["name"], int(replica)))
     return max(

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 
 import msgspec
 
+from veil.api.targets import is_number
 from veil.errors import InvalidInput
 from veil.store.objects import Gone
 from veil.types import Obj
@@ -18,7 +19,7 @@ def page_of(items: list[Obj], query: Mapping[str, str], version: str) -> tuple[l
     the first page, which all pages give: a watch from there reports what has changed between them.
     """
     limit = query.get("limit") or "0"
-    if not limit.isascii() or not limit.isdigit():
+    if not is_number(limit):
         raise InvalidInput(f"limit: Invalid value: {limit!r}")
     if token := query.get("continue"):
         *after, version = _token(token)

@@ -18,6 +18,7 @@ from aiohttp import WSMsgType, web
 from veil.api.status import Rejected
 from veil.api.streams import spdy, spdy_upgrade
 from veil.api.streams.websockets import PatientSocket
+from veil.api.targets import is_number
 from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import InvalidInput, VeilError
 from veil.runtime.ports import ExecSession
@@ -80,7 +81,7 @@ async def _carry(carrying: "_Streams | _Channels", closing: asyncio.Event) -> No
 
 def _ports(request: web.Request) -> list[int]:
     texts = [part for value in request.query.getall("ports", []) for part in value.split(",")]
-    if not 0 < len(texts) <= PORTS_MAX or not all(text.isdecimal() and 0 < int(text) < 65536 for text in texts):
+    if not 0 < len(texts) <= PORTS_MAX or not all(is_number(text) and 0 < int(text) < 65536 for text in texts):
         raise InvalidInput("ports: must be 1 to PORTS_MAX=100 port numbers", hint="for example ?ports=80")
     return [int(text) for text in texts]
 
@@ -239,7 +240,7 @@ class _Streams:
     async def _open(self, frame: spdy.SpdyFrame) -> None:
         kind, request, port = (frame.headers.get(name, "") for name in ("streamtype", "requestid", "port"))
         if (
-            not port.isdecimal()
+            not is_number(port)
             or len(self._errors) + len(self._tasks) >= STREAMS_MAX
             or (kind == "data" and request not in self._errors)
         ):

@@ -12,7 +12,7 @@ from datetime import datetime
 from aiohttp import web
 
 from veil.api.ports import LogSource
-from veil.api.targets import is_true
+from veil.api.targets import is_number, is_true
 from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import InvalidInput, VeilError
 from veil.types import Clock, LogOptions, Obj
@@ -97,7 +97,7 @@ def _count(query: Mapping[str, str], name: str) -> int | None:
     text = query.get(name)
     if text is None or text in ("", "-1"):
         return None
-    if not text.isascii() or not text.isdigit():
+    if not is_number(text):
         raise InvalidInput(f"{name}: Invalid value: {text!r}: must be a whole number")
     return min(int(text), TAIL_MAX_LINES) if name == "tailLines" else int(text)
 
