@@ -63,7 +63,7 @@ async def _ask(endpoints: Endpoints, rpc: Rpc, ask: Callable[[Rpc], Awaitable[T]
     except RpcRefused:
         raise
     except (ChainUnavailable, TimeoutError) as error:
-        endpoints.leave(rpc, f"does not answer ({error or type(error).__name__})")
+        endpoints.leave(rpc, f"does not answer ({str(error) or type(error).__name__})")
         if isinstance(error, ChainUnavailable):
             raise
         raise ChainUnavailable(

@@ -245,7 +245,7 @@ class Endpoints:
                 return one.chain or 0, int(header.number, 16), int(header.timestamp, 16)
         except (ChainUnavailable, TimeoutError, ValueError) as error:
             if not one.complaint:
-                self._complain(one, f"does not answer ({error or 'too slow'})", lied=False)
+                self._complain(one, f"does not answer ({str(error) or 'too slow'})", lied=False)
             return None
 
     async def _agree(self, fresh: list[_EndpointState], height: int) -> None:

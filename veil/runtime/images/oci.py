@@ -150,7 +150,8 @@ def _choose(index: dict[str, Any], name: str) -> Descriptor:
     Among several variants of the processor it takes the lowest, which runs on every machine of the architecture.
     """
     wanted = architecture()
-    entries = [entry for entry in index.get("manifests") or [] if isinstance(entry, dict) and _is_image(entry)]
+    listed = index.get("manifests")
+    entries = [entry for entry in listed if _is_image(entry)] if isinstance(listed, list) else []
     fitting = [entry for entry in entries if _platform(entry) == f"linux/{wanted}"]
     ours = sorted(fitting, key=lambda entry: _variant(entry, wanted)) or [entry for entry in entries if not entry.get("platform")]
     if not ours:
@@ -161,8 +162,10 @@ def _choose(index: dict[str, Any], name: str) -> Descriptor:
     return _descriptor(ours[0], name, MAX_MANIFEST_BYTES)
 
 
-def _is_image(entry: Mapping[str, Any]) -> bool:
+def _is_image(entry: object) -> bool:
     """True if an index's entry is an image or another index. An index may also list signatures and other artifacts."""
+    if not isinstance(entry, dict) or not isinstance(entry.get("platform") or {}, dict):
+        return False
     types = ("", *INDEX_TYPES, *MANIFEST_TYPES)
     return (entry.get("mediaType") or "") in types and (entry.get("artifactType") or "") in CONFIG_TYPES
 
@@ -174,10 +177,10 @@ def _platform(entry: Mapping[str, Any]) -> str:
     """
     declared: Mapping[str, Any] = entry.get("platform") or {}
     machine = str(declared.get("architecture") or "unknown")
-    features = declared.get("os.features") or []
-    return f"{declared.get('os') or 'linux'}/{_MACHINES.get(machine, machine)}" + (
-        f" with {', '.join(map(str, features))}" if features else ""
-    )
+    text = f"{declared.get('os') or 'linux'}/{_MACHINES.get(machine, machine)}"
+    if features := declared.get("os.features"):
+        text += f" with {', '.join(map(str, features)) if isinstance(features, list) else features}"
+    return text
 
 
 def _variant(entry: Mapping[str, Any], machine: str) -> list[int]:

@@ -122,9 +122,7 @@ class RegistrySource:
     async def root(self) -> tuple[bytes, str]:
         raw, media_type = await self._manifest(self._reference.wanted)
         if self._reference.digest and sha256(raw) != self._reference.digest:
-            raise DigestMismatch(
-                f"image {self._reference}: the registry sent sha256 {sha256(raw)}", hint="do not use this registry"
-            )
+            raise DigestMismatch(f"image {self._reference}: the registry sent {sha256(raw)}", hint="do not use this registry")
         return raw, media_type
 
     async def document(self, descriptor: Descriptor) -> bytes:
@@ -172,7 +170,7 @@ class RegistrySource:
             except (RequestFailed, TimeoutError, _TryAgain) as error:
                 fruitless_attempts = fruitless_attempts + 1 if done_bytes == before_bytes else 0
                 if fruitless_attempts == ATTEMPTS:
-                    raise self._unavailable(f"blob {descriptor.digest}: {error or type(error).__name__}") from error
+                    raise self._unavailable(f"blob {descriptor.digest}: {str(error) or type(error).__name__}") from error
                 await asyncio.sleep(
                     max(error.after_s if isinstance(error, _TryAgain) else 0.0, BLOB_PAUSE_S * fruitless_attempts)
                 )
