@@ -1,9 +1,9 @@
 """The agent turns desired Instances into containers: it is the part of a node that starts, restarts and ends them.
 
 Everything is level-triggered. Whatever happens (another desired state, an event of the runtime, a gap in its events, a timer)
-only says *which* Instance to look at; what is done follows from what is desired, what the runtime has and what the journal
+only says *which* Instance to look at. What the agent does follows from what is desired, what the runtime has and what the journal
 remembers (:mod:`veil.agent.decisions`). So a node that was killed adopts what still runs and deals with what ended meanwhile
-by doing what it always does.
+without any special steps.
 """
 
 import asyncio
@@ -54,11 +54,11 @@ from veil.wire.placement.rounds import InstanceStatus
 log = logging.getLogger(__name__)
 
 RESYNC_S = 30.0
-"""How often the agent looks at everything without a reason: it repairs within that time what no event reported."""
+"""How often the agent looks at everything unprompted. Within that time it repairs what no event reported."""
 
 EVENTS_RETRY_S = 0.5
 TEND_S = 0.5
-"""How often the agent looks at log files: it decides how exact the times of lines are, and how long a file can be too large."""
+"""How often the agent checks log files. That decides how exact the times of lines are, and how long a file can be too large."""
 
 
 class AgentJournal(Protocol):
@@ -70,7 +70,7 @@ class AgentJournal(Protocol):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AgentSetup:
-    """The node on which an agent runs Instances: its name, and what its operator gives them."""
+    """Describes the node on which an agent runs Instances: its name, and what its operator gives them."""
 
     node: str
     """Containers carry the node's name, and the agent never touches those of another name."""
@@ -174,7 +174,7 @@ class Agent:
         self._tasks: list[asyncio.Task[None]] = []
 
     async def start(self) -> None:
-        """Starts the agent's tasks. The runtime's driver has been started; it may be away."""
+        """Starts the agent's tasks. The runtime's driver must have been started, but the runtime may be unreachable."""
         await self.sync_guest_disk()
         await asyncio.to_thread(self._logs.adopt)
         await asyncio.to_thread(self._evictions.adopt)
@@ -185,13 +185,13 @@ class Agent:
         self._queue.start()
         self._queue.add(None)
         loop = asyncio.get_running_loop()
-        work = {"events": self._hear, "logs": self._tend_logs, "images": self._image_gc.run, "disk": self._evictions.run}
+        jobs = {"events": self._hear, "logs": self._tend_logs, "images": self._image_gc.run, "disk": self._evictions.run}
         if self._networks is not None:
-            work["networks"] = self._networks.tend
-        self._tasks = [loop.create_task(kept_up(f"agent {name}", one), name=f"agent {name}") for name, one in work.items()]
+            jobs["networks"] = self._networks.tend
+        self._tasks = [loop.create_task(kept_up(f"agent {name}", job), name=f"agent {name}") for name, job in jobs.items()]
 
     async def close(self) -> None:
-        """Stops the agent's tasks. Containers go on."""
+        """Stops the agent's tasks. Containers keep running."""
         await cancel_and_wait(*self._tasks)
         await self._queue.close()
         await self._prober.close()
@@ -202,20 +202,20 @@ class Agent:
     ) -> None:
         """Sets exactly which Instances run here from now on; the agent stops and removes every other one of this node.
 
-        ``ended``: those of which it is to be said that they are gone, also where there never was anything of them. ``grace``:
-        how long those that are stopped may take.
+        ``ended`` lists the Instances to report as gone, even if this node never had anything of them. ``grace`` says how long the
+        stopped Instances may take to end.
         """
         self._containers.allow(grace or Grace())
         is_first = not self._assignments.is_known
         changed = self._assignments.assign(desired, ended)
         if is_first:
             changed |= self._containers.keys()
-            self._queue.add(None)  # to find what was left of those that are not wanted
+            self._queue.add(None)  # to find the leftovers of Instances that are not desired
         for key in sorted(changed | self._assignments.ended):
             self._queue.add(key)
 
     async def sync_guest_disk(self) -> None:
-        """Makes the guests' file system follow the share."""
+        """Adjusts the guests' file system to the share that the node lends."""
         if self._volumes.guests.needs_care:
             await asyncio.to_thread(self._volumes.guests.sync)
 
@@ -227,7 +227,7 @@ class Agent:
 
     @property
     def disk_within_requests_bytes(self) -> int:
-        """How much the Instances hold of the host's disk that was promised to them."""
+        """How much of the host's disk the Instances use within what was promised to them."""
         return self._evictions.within_requests_bytes
 
     @property
@@ -264,11 +264,11 @@ class Agent:
         return self._assignments.details(key)
 
     def words(self) -> dict[ReplicaKey, tuple[str, str]]:
-        """Returns reason and full message of each Instance that does not simply run, for callers who may read its logs."""
+        """Returns reason and full message of each Instance whose status has a reason, for callers who may read its logs."""
         return self._assignments.words()
 
     def _address_of(self, id: str) -> str:
-        """Returns the address at which others reach a container that is there; loopback if none do."""
+        """Returns the address at which others reach an existing container; loopback if it has no shared network."""
         key = self._containers.owner(id)
         if self._networks is None or key is None or not self._networks.is_shared(key.text):
             return LOOPBACK.own
@@ -277,18 +277,25 @@ class Agent:
     def _wanted_images(self) -> list[str]:
         """Returns the images of the desired Instances.
 
-        An evicted one counts once it restarts: they may be what filled the disk.
+        An evicted Instance counts only once it restarts, because its images may be what filled the disk.
         """
-        found = []
+        images = []
         for desired in [desired for key, desired in self._assignments.all().items() if not self._evictions.rests(key)]:
             for kind in ("containers", "initContainers"):
                 listed = desired.spec.get(kind)
-                names = [str(one.get("image")) for one in listed if isinstance(one, Mapping)] if isinstance(listed, list) else []
-                found += [in_scope(name, desired.namespace, desired.line) for name in names]
-        return found
+                names = (
+                    [str(entry.get("image")) for entry in listed if isinstance(entry, Mapping)]
+                    if isinstance(listed, list)
+                    else []
+                )
+                images += [in_scope(name, desired.namespace, desired.line) for name in names]
+        return images
 
     async def _look(self, key: ReplicaKey | None) -> float | None:
-        """Bring one Instance closer to what is desired (None: find out which there are). Returns when to look again."""
+        """Brings one Instance closer to what is desired; with None, finds out which Instances exist.
+
+        Returns when to look again.
+        """
         try:
             if key is None:
                 return await self._resync()
@@ -306,14 +313,14 @@ class Agent:
                 self._assignments.publish(key, runtime_unavailable(self._assignments.statuses.get(key), self._clock.now_s()))
             if isinstance(error, DeadlineExceeded):
                 raise
-            self._queue.add_after(None, EVENTS_RETRY_S)  # one key asks until the runtime answers, then all are looked at
+            self._queue.add_after(None, EVENTS_RETRY_S)  # only the resync retries; once it succeeds, it queues every Instance
             return None
 
     async def _resync(self) -> float:
         await self._containers.learn()
         for key in await self._images.loaded():
             self._troubles.forget(key)
-        on_disk = await asyncio.to_thread(self._on_disk)
+        on_disk = await asyncio.to_thread(self._instances_on_disk)
         known = self._containers.keys() | self._assignments.all().keys() | self._assignments.statuses.keys()
         for key in known:
             self._queue.add(key)
@@ -321,21 +328,21 @@ class Agent:
             await self._sweep(on_disk - {key.text for key in known})
         return RESYNC_S
 
-    def _on_disk(self) -> set[str]:
+    def _instances_on_disk(self) -> set[str]:
         networks = self._networks.instances() if self._networks is not None else set()
         runs = set(self._datasets.runs.uses) if self._datasets is not None else set()
         return self._logs.instances() | self._volumes.instances() | self._evictions.instances() | networks | runs
 
-    async def _sweep(self, left: set[str]) -> None:
-        """Remove the files of Instances that are not here any more: an agent was killed between their containers and these."""
-        for instance in left:
+    async def _sweep(self, leftovers: set[str]) -> None:
+        """Removes the leftover files of Instances, as when an agent was killed after it had removed only their containers."""
+        for instance in leftovers:
             if instance not in {key.text for key in self._containers.keys() | self._assignments.all().keys()}:  # by now
                 await self._reconciler.remove_files(instance)
 
     async def _hear(self) -> None:
         """Follows the runtime's events, which only say where to look; after a gap the agent looks at everything.
 
-        Who starts things here knows of it already.
+        It ignores start events, because the agent starts the containers itself.
         """
         while True:
             try:

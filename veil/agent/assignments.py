@@ -28,11 +28,11 @@ class Assignments:
         self.is_known = False
         """True once the node has assigned anything, also an empty set: the agent removes nothing before."""
         self.ended: frozenset[ReplicaKey] = frozenset()
-        """The agent reports these Instances as gone, also where there never was anything of them."""
+        """The agent reports these Instances as gone, even if this node never had anything of them."""
         self.statuses: dict[ReplicaKey, InstanceStatus] = {}
         self.containers: dict[ReplicaKey, tuple[ContainerReport, ...]] = {}
-        self._in_full: dict[ReplicaKey, str] = {}
-        """What the last status would say if only its owner heard it."""
+        self._full_messages: dict[ReplicaKey, str] = {}
+        """The full message of each Instance's last status, as its owner may read it."""
 
     def assign(self, desired: Mapping[ReplicaKey, DesiredInstance], ended: Iterable[ReplicaKey]) -> set[ReplicaKey]:
         """Replaces the desired Instances. Returns the keys that are new, changed, or not wanted any more."""
@@ -48,17 +48,17 @@ class Assignments:
 
     def find(self, key: ReplicaKey) -> DesiredInstance:
         """Returns a desired Instance. Raises NotFound."""
-        if (found := self._desired.get(key)) is None:
+        if (desired := self._desired.get(key)) is None:
             raise NotFound("this node does not run the Instance", hint="it has moved: `veil get instances` shows its node")
-        return found
+        return desired
 
     def all(self) -> Mapping[ReplicaKey, DesiredInstance]:
         return self._desired
 
     def name(self, key: ReplicaKey) -> str:
         """Returns ``namespace/name`` of an assigned Instance, for people to read."""
-        of = self._desired[key]
-        return f"{of.namespace}/{instance_name(of.workload, key.generation, key.replica)}"
+        desired = self._desired[key]
+        return f"{desired.namespace}/{instance_name(desired.workload, key.generation, key.replica)}"
 
     def goes_on(self, key: ReplicaKey) -> bool:
         """True if the Instance is to run and has not ended for good."""
@@ -67,21 +67,23 @@ class Assignments:
 
     def details(self, key: ReplicaKey) -> StatusDetails:
         """Returns the part of an Instance's status that only its home nodes get."""
-        return StatusDetails(message=self._in_full.get(key, "")[:REASON_MAX_CHARS], containers=self.containers.get(key, ()))
+        return StatusDetails(message=self._full_messages.get(key, "")[:REASON_MAX_CHARS], containers=self.containers.get(key, ()))
 
     def words(self) -> dict[ReplicaKey, tuple[str, str]]:
-        """Returns reason and full message of each Instance that does not simply run."""
-        return {key: (self.statuses[key].reason, words) for key, words in self._in_full.items() if self.statuses[key].reason}
+        """Returns the reason and the full message of each Instance whose status has a reason."""
+        return {
+            key: (self.statuses[key].reason, message) for key, message in self._full_messages.items() if self.statuses[key].reason
+        }
 
     def forget(self, key: ReplicaKey) -> None:
         """Forgets the status of an Instance of which nothing is left."""
         self.statuses.pop(key, None)
         self.containers.pop(key, None)
-        self._in_full.pop(key, None)
+        self._full_messages.pop(key, None)
 
     def publish(self, key: ReplicaKey, status: InstanceStatus, *, said: str = "") -> None:
         """Reports an Instance's status. ``said``: the runtime's own words, which go into its details."""
-        self._in_full[key] = in_full(status, said)
+        self._full_messages[key] = in_full(status, said)
         before = self.statuses.get(key)
         self.statuses[key] = status
         if not same(before, status):
@@ -112,21 +114,21 @@ class Plans:
 
     def of(self, desired: DesiredInstance) -> InstancePlan:
         """Returns the Instance's plan. Raises InvalidInput for a template that cannot be run."""
-        made = self._made.get(desired.key)
-        if made is None or made[0] != desired:
-            made = self._made[desired.key] = (desired, self._make(desired))
-        return made[1]
+        cached = self._made.get(desired.key)
+        if cached is None or cached[0] != desired:
+            cached = self._made[desired.key] = (desired, self._make(desired))
+        return cached[1]
 
     def made(self) -> dict[ReplicaKey, InstancePlan]:
         """Returns the present plans, by Instance, with their ephemeral containers."""
         return {key: self.with_ephemeral(key, plan) for key, (_, plan) in self._made.items()}
 
     def with_ephemeral(self, key: ReplicaKey, plan: InstancePlan) -> InstancePlan:
-        """Returns ``plan`` for those who measure or judge all that runs."""
+        """Returns ``plan`` with the Instance's ephemeral containers, for callers that measure or check everything that runs."""
         return replace(plan, inits=(*plan.inits, *added.values())) if (added := self.ephemeral.get(key)) else plan
 
     def of_ephemeral(self, desired: DesiredInstance, container: Obj) -> Planned:
-        """Raises InvalidInput."""
+        """Returns the plan of one ephemeral container. Raises InvalidInput."""
         return plan_ephemeral(desired, container, lambda changed: plan_instance(changed, self._surroundings(desired)))
 
     def forget(self, key: ReplicaKey) -> None:

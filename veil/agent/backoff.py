@@ -4,7 +4,7 @@ The first restart is immediate, then the pauses double from 10 s to 300 s; a run
 immediate again. What is needed for that is kept in the journal, so that a restart of the node is no way out of a crash loop.
 
 Times are the wall clock's, because they outlive this process and because the runtime's are. A clock that is set back must make
-nothing wait until it has caught up: what lies in the future by more than can be counts as over.
+nothing wait until it has caught up: a time that lies impossibly far in the future counts as past.
 """
 
 from dataclasses import dataclass, replace
@@ -18,10 +18,10 @@ BACKOFF_MAX_S = 300.0
 BACKOFF_RESET_S = 600.0
 REFUSED_FIRST_S = 1.0
 REFUSED_MAX_S = 30.0
-"""The longest pause between attempts that only look whether this node has something by now: a port, a GPU, a path."""
+"""The longest pause between attempts that only check whether this node has something by now: a port, a GPU, a path."""
 
 CLOCK_MARGIN_S = 2.0
-"""How far an end that has been seen may lie in the future by rounding alone."""
+"""How far the recorded end of a run may lie in the future through rounding alone."""
 
 NODE_SHUTDOWN = "NodeShutdown"
 """A run ends for this reason when its machine shuts down."""
@@ -70,8 +70,8 @@ def restarted(history: History, *, ended_s: float, now_s: float) -> History:
     if history.interrupted:
         return first_start(history, now_s)
     pause_s = _pause_s(history, ended_s or now_s)
-    following_s = min(BACKOFF_MAX_S, pause_s * 2) if pause_s else BACKOFF_FIRST_S
-    return replace(history, count=history.count + 1, last_s=now_s, backoff_s=following_s)
+    next_pause_s = min(BACKOFF_MAX_S, pause_s * 2) if pause_s else BACKOFF_FIRST_S
+    return replace(history, count=history.count + 1, last_s=now_s, backoff_s=next_pause_s)
 
 
 def due_s(history: History, *, ended_s: float, now_s: float) -> float:
@@ -91,7 +91,10 @@ def _pause_s(history: History, ended_s: float) -> float:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Trouble:
-    """Why the last attempt to create, start or pull failed, and when the next is due. In memory: a new agent tries at once."""
+    """Says why the last attempt to create, start or pull failed, and when the next is due.
+
+    It is kept in memory only, so a new agent tries at once.
+    """
 
     reason: str
     message: str

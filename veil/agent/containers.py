@@ -1,7 +1,8 @@
 """Knows which containers in the runtime belong to this node's Instances, and alone creates, starts, stops and removes them.
 
-What the runtime said of a container (in a listing, or when it was started) serves one look at it, unless something happened to
-the container since: then the runtime is asked again. So a look at everything costs one listing, however many there are.
+The agent uses the runtime's description of a container (from a listing, or from its start) for one look at it. If something has
+happened to the container since, it asks the runtime again. So a look at everything costs one listing, however many containers
+there are.
 """
 
 import asyncio
@@ -30,10 +31,10 @@ class Containers:
         self._ids: dict[ReplicaKey, set[str]] = {}
         self._owners: dict[str, ReplicaKey] = {}
         self._views: dict[str, Container] = {}
-        """The runtime's last word on each container is kept until it is used."""
+        """The runtime's latest description of each container, kept until it is used."""
         self._turn = 0
-        self._touched: dict[str, int] = {}
-        """The turn at which something last happened to each: what was asked for before that may not say so."""
+        self._changed_at: dict[str, int] = {}
+        """The value of ``_turn`` when each container last changed. An answer that was requested before that may be stale."""
         self._grace = Grace()
         self._stopping: dict[str, asyncio.Future[Container]] = {}
         self.listed = False
@@ -48,7 +49,10 @@ class Containers:
         return self._ids.keys()
 
     def allow(self, grace: Grace) -> None:
-        """Sets how long a stop may take from now on. One that is under way, and is to end at once by now, is cut short."""
+        """Sets how long a stop may take from now on.
+
+        It cuts a running stop short if ``grace`` says to end that Instance at once.
+        """
         hurried, self._grace = grace.at_once - self._grace.at_once, grace
         for id in [id for id in self._stopping if self._owners.get(id) in hurried]:
             self._stopping[id].cancel()
@@ -63,32 +67,32 @@ class Containers:
         return self._owners.get(id)
 
     async def learn(self) -> None:
-        """Learn of every container with our labels."""
-        turn = self._turn
+        """Lists the runtime's containers, and remembers each that has this node's labels."""
+        turn_before = self._turn
         listing = await self._runtime.list()
         self._views.clear()
         for container in listing:
             if (key := owner_of(container.labels, self._node)) is not None:
-                self._know(key, container.id)
-                if self._touched.get(container.id, 0) <= turn:
+                self._remember(key, container.id)
+                if self._changed_at.get(container.id, 0) <= turn_before:
                     self._views[container.id] = container
-        self._touched = {id: turn for id, turn in self._touched.items() if id in self._owners}
+        self._changed_at = {id: changed_at for id, changed_at in self._changed_at.items() if id in self._owners}
         self.listed = True
 
     async def of(self, key: ReplicaKey, expected: Iterable[str] = ()) -> list[Container]:
         """Returns an Instance's containers: the known ids and, before everything was listed once, the ``expected`` ones."""
         known = self._ids.get(key, set())
-        there: list[Container] = []
+        containers: list[Container] = []
         for id in sorted(known if self.listed else {*expected, *known}):
             try:
-                there.append(self._views.pop(id) if id in self._views else await self._runtime.state(id))
-                self._know(key, id)
+                containers.append(self._views.pop(id) if id in self._views else await self._runtime.state(id))
+                self._remember(key, id)
             except NotFound:
                 self._forget(key, id)
-        return there
+        return containers
 
     async def create(self, key: ReplicaKey, spec: ContainerSpec) -> None:
-        self._know(key, spec.id)
+        self._remember(key, spec.id)
         self._touch(spec.id)
         try:
             await self._runtime.create(spec)
@@ -100,8 +104,8 @@ class Containers:
         try:
             view = await self._runtime.start(id)
         finally:
-            still, _ = self._touched.get(id) == turn, self._touch(id)
-        if still:  # it has not ended meanwhile
+            is_unchanged, _ = self._changed_at.get(id) == turn, self._touch(id)
+        if is_unchanged:  # it has not ended meanwhile
             self._views[id] = view
 
     async def stop(self, id: str, *, grace_s: float) -> None:
@@ -128,7 +132,7 @@ class Containers:
         return await self._runtime.stop(id, grace_s=grace_s)
 
     async def remove(self, key: ReplicaKey, id: str, *, grace_s: float) -> None:
-        """Stop within the grace period, then delete every trace. Gone already = done."""
+        """Stops a container within the grace period, then deletes every trace of it. One that is gone already is no error."""
         try:
             await self.stop(id, grace_s=grace_s)
         except NotFound:
@@ -138,17 +142,23 @@ class Containers:
         self._forget(key, id)
 
     async def remove_all(self, key: ReplicaKey, those: Iterable[Container], *, grace_s: float | None = None) -> None:
-        """Remove an Instance's containers in their turns. Without ``grace_s`` each has the grace period that it was made with."""
-        await self._in_turns(those, grace_s, lambda id, left_s: self.remove(key, id, grace_s=left_s))
+        """Removes an Instance's containers, sidecars last.
+
+        Without ``grace_s`` each has the grace period that it was made with.
+        """
+        await self._end_in_order(those, grace_s, lambda id, left_s: self.remove(key, id, grace_s=left_s))
 
     async def stop_all(self, those: Iterable[Container], *, grace_s: float) -> None:
-        """Stops an Instance's containers in their turns, and keeps them."""
-        await self._in_turns(those, grace_s, lambda id, left_s: self.stop(id, grace_s=left_s))
+        """Stops an Instance's containers, sidecars last, and keeps them."""
+        await self._end_in_order(those, grace_s, lambda id, left_s: self.stop(id, grace_s=left_s))
 
-    async def _in_turns(
-        self, those: Iterable[Container], grace_s: float | None, end: Callable[[str, float], Awaitable[None]]
+    async def _end_in_order(
+        self, containers: Iterable[Container], grace_s: float | None, end: Callable[[str, float], Awaitable[None]]
     ) -> None:
-        """Ends sidecars after all others, the last one first, in what is left of the time, which is LEAST_S or more."""
+        """Ends sidecars after all other containers, the last sidecar first.
+
+        Each gets what is left of the grace period, but at least LEAST_S unless the whole period is shorter.
+        """
         loop = asyncio.get_running_loop()
         began_s = loop.time()
 
@@ -158,12 +168,12 @@ class Containers:
                 return 0.0
             return max(min(LEAST_S, asked_s), asked_s - (loop.time() - began_s))
 
-        def turn(container: Container) -> int:
+        def stop_order(container: Container) -> int:
             if container.labels.get(LABEL_CONTAINER) == PAUSE:  # its end kills the others
                 return 0
             return -sidecar_of(container.labels) or -CONTAINERS_MAX
 
-        for _, group in groupby(sorted(those, key=turn), key=turn):
+        for _, group in groupby(sorted(containers, key=stop_order), key=stop_order):
             ending = [end(container.id, left_s(container)) for container in group]
             for failure in await asyncio.gather(*ending, return_exceptions=True):
                 if failure is not None:
@@ -172,10 +182,10 @@ class Containers:
     def _touch(self, id: str) -> int:
         self._views.pop(id, None)
         self._turn += 1
-        self._touched[id] = self._turn
+        self._changed_at[id] = self._turn
         return self._turn
 
-    def _know(self, key: ReplicaKey, id: str) -> None:
+    def _remember(self, key: ReplicaKey, id: str) -> None:
         self._ids.setdefault(key, set()).add(id)
         self._owners[id] = key
 

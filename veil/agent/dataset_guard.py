@@ -1,4 +1,4 @@
-"""Holds Instances to the rules of their datasets: before each start, while they run, and when their owners reach into them.
+"""Enforces the rules of datasets on Instances: before each start, while they run, and when their owners open sessions.
 
 It judges the template that really runs, and the manifest that a container was really made from. What the owner told the node
 before it accepted (:mod:`veil.datasets.admission`) counts for nothing here.
@@ -31,13 +31,13 @@ from veil.services.state import SiteLimit
 from veil.types import Clock, ReplicaKey
 
 _HELD_OPEN = (Permission.EXEC, Permission.PORT_FORWARD, Permission.INCOMING)
-"""A connection under one of these outlasts the permission, unless the container ends."""
+"""A connection that is opened under one of these permissions outlasts the permission, unless the container ends."""
 
 _HINT = "ask the site's operator, who sees the refusal with `veil dataset list`"
 
 
 @dataclass(frozen=True, slots=True)
-class _Asked:
+class _DatasetRequest:
     """One Instance, with the terms of all its datasets."""
 
     key: ReplicaKey
@@ -62,32 +62,32 @@ class DatasetGuard:
 
     def limited(self, plan: InstancePlan) -> InstancePlan:
         """Returns ``plan`` with the connections that all of its datasets allow now."""
-        found = [self._site.terms.get(name) for name in plan.datasets]
-        datasets = [terms.dataset for terms in found if terms is not None]
-        if plan.network is None or not datasets or len(datasets) != len(found):
+        all_terms = [self._site.terms.get(name) for name in plan.datasets]
+        datasets = [terms.dataset for terms in all_terms if terms is not None]
+        if plan.network is None or not datasets or len(datasets) != len(all_terms):
             return plan
-        workloads = frozenset.intersection(*(one.workloads_in(plan.network.namespace) for one in datasets))
-        databases = frozenset.intersection(*(one.databases for one in datasets))
+        workloads = frozenset.intersection(*(dataset.workloads_in(plan.network.namespace) for dataset in datasets))
+        databases = frozenset.intersection(*(dataset.databases for dataset in datasets))
         reach = SiteLimit(
             workloads=tuple(sorted(workloads)),
-            incoming=all(Permission.INCOMING in one.allow for one in datasets),
+            incoming=all(Permission.INCOMING in dataset.allow for dataset in datasets),
             databases=tuple((str(host), port) for host, port in sorted(databases)),
         )
         return replace(plan, network=replace(plan.network, reach=reach))
 
     async def prepare(self, key: ReplicaKey, plan: InstancePlan) -> None:
         """Checks all containers of the Instance, and mounts its datasets. Raises Forbidden, OSError."""
-        asked, refusals = self._asked(key, plan), []
+        request, refusals = self._asked(key, plan), []
         for planned in plan.everything:  # all, so that the operator sees at once what there is to approve
-            manifest = "" if _pinned(planned) else await self._admission.images.loaded(planned.spec.image, own=plan.own)
+            manifest = "" if _pinned_digest(planned) else await self._admission.images.loaded(planned.spec.image, own=plan.own)
             try:
-                if manifest or _pinned(planned):  # else it is judged when it has been fetched
-                    await self._judge(asked, planned, manifest)
+                if manifest or _pinned_digest(planned):  # otherwise it is checked after the image has been pulled
+                    await self._judge(request, planned, manifest)
             except Forbidden as error:
                 refusals.append(error)
         if refusals:
             raise refusals[0]
-        for terms in asked.terms:
+        for terms in request.terms:
             for volume in [volume for volume in plan.volumes if volume.dataset == terms.dataset.name]:
                 try:
                     await asyncio.to_thread(self._mount, terms.dataset, volume.source)
@@ -96,44 +96,44 @@ class DatasetGuard:
 
     async def admit(self, key: ReplicaKey, plan: InstancePlan, planned: Planned, container: Container) -> None:
         """Returns once ``container`` may start and the record says that it does. Raises Forbidden, OSError."""
-        asked = self._asked(key, plan)
+        request = self._asked(key, plan)
         if not container.manifest:
-            raise _refusal(asked.terms[0], "the node cannot tell which image the container was made from")
-        signers = await self._judge(asked, planned, container.manifest)
-        program = _program(asked, planned, container.manifest)
+            raise _refusal(request.terms[0], "the node cannot tell which image the container was made from")
+        signers = await self._judge(request, planned, container.manifest)
+        program = _program(request, planned, container.manifest)
         entry = structs.replace(
             self._entry(key, RecordEvent.STARTED, command_words(program.changes)),
             container=planned.name,
             image=program.image,
             digest=program.digest,
             detail=" ".join(
-                [f"Signed by {one}." for one in sorted({*signers.values()})] + [other_changes_words(program.changes)]
+                [f"Signed by {signer}." for signer in sorted({*signers.values()})] + [other_changes_words(program.changes)]
             ).strip(),
         )
         run = OpenRun(entry=entry, signers=signers, finished_s=container.finished_s)
-        await self.runs.begin(key.text, DatasetUse(datasets=plan.datasets, granted=_granted(asked)), container.id, run)
+        await self.runs.begin(key.text, DatasetUse(datasets=plan.datasets, granted=_granted(request)), container.id, run)
 
     async def withdrawn(self, key: ReplicaKey, plan: InstancePlan, actual: Iterable[Container]) -> str:
         """Returns why the Instance's running containers have to stop; empty if they may go on. Raises OSError."""
-        running = {one.id: one for one in actual if one.state is ContainerState.RUNNING}
+        running = {container.id: container for container in actual if container.state is ContainerState.RUNNING}
         if not running:
             return ""
         try:
-            asked = self._asked(key, plan)
+            request = self._asked(key, plan)
         except Forbidden as error:
             return error.message
         if (use := self.runs.uses.get(key.text)) is None or not running.keys() <= use.runs.keys():
             return "its start is not on record"
-        if taken := use.granted - _granted(asked):
-            return f"the site has withdrawn its permission for {', '.join(sorted(taken))}"
+        if revoked := use.granted - _granted(request):
+            return f"the site has withdrawn its permission for {', '.join(sorted(revoked))}"
         for planned in [planned for planned in plan.everything if planned.spec.id in running]:
-            program, signers = _program(asked, planned, running[planned.spec.id].manifest), use.runs[planned.spec.id].signers
-            for terms in asked.terms:
+            program, signers = _program(request, planned, running[planned.spec.id].manifest), use.runs[planned.spec.id].signers
+            for terms in request.terms:
                 signed = signers.get(terms.dataset.name) in {signer.words for signer in terms.dataset.signers}
                 if terms.objection(program, signed=signed):
                     return "the site has withdrawn its approval"
-        if use.granted != _granted(asked):
-            await self.runs.keep(key.text, structs.replace(use, granted=_granted(asked)))
+        if use.granted != _granted(request):
+            await self.runs.keep(key.text, structs.replace(use, granted=_granted(request)))
         return ""
 
     def datasets_at(self, key: ReplicaKey, desired: DesiredInstance | None) -> frozenset[str]:
@@ -155,7 +155,7 @@ class DatasetGuard:
         """Returns once the owner may open a session and the record says so. Raises Forbidden."""
         self.check(key, datasets, permission)
         now_s = self._clock.monotonic_s()
-        self._sessions = {one: at_s for one, at_s in self._sessions.items() if now_s - at_s < REPEATED_S}
+        self._sessions = {session: at_s for session, at_s in self._sessions.items() if now_s - at_s < REPEATED_S}
         if not datasets or (not words and (key, permission) in self._sessions):
             return
         entry = self._entry(key, RecordEvent.SESSION, shlex.join(words))
@@ -166,12 +166,12 @@ class DatasetGuard:
         self._sessions[key, permission] = now_s
 
     def _entry(self, key: ReplicaKey, event: RecordEvent, command: str) -> RecordEntry:
-        who = ", ".join(sorted(self._cluster.owners(key.object_id)))
-        return RecordEntry(event=event, dataset="", who=who, workload=self._cluster.called(key.object_id), command=command)
+        owners = ", ".join(sorted(self._cluster.owners(key.object_id)))
+        return RecordEntry(event=event, dataset="", who=owners, workload=self._cluster.called(key.object_id), command=command)
 
-    def _asked(self, key: ReplicaKey, plan: InstancePlan) -> _Asked:
-        """Checks what holds for the Instance as a whole. Raises Forbidden."""
-        found = []
+    def _asked(self, key: ReplicaKey, plan: InstancePlan) -> _DatasetRequest:
+        """Checks the rules that apply to the Instance as a whole, and returns it with its datasets' terms. Raises Forbidden."""
+        all_terms = []
         for name in plan.datasets:
             if (terms := self._site.terms.get(name)) is None:
                 raise Forbidden(f"dataset {name}: this site does not offer it now", hint=_HINT)
@@ -181,32 +181,32 @@ class DatasetGuard:
                 raise _refusal(terms, f"a template with a dataset cannot have {', '.join(plan.of_the_machine)}")
             if self._admission.obstacle(terms.dataset):
                 raise _refusal(terms, "the node cannot enforce its rules")
-            found.append(terms)
-        return _Asked(key, plan, found)
+            all_terms.append(terms)
+        return _DatasetRequest(key, plan, all_terms)
 
-    async def _judge(self, asked: _Asked, planned: Planned, manifest: str) -> dict[str, str]:
+    async def _judge(self, request: _DatasetRequest, planned: Planned, manifest: str) -> dict[str, str]:
         """Returns the signers that admit the container, by dataset, where it needs one. Raises Forbidden."""
-        program, signers = _program(asked, planned, manifest), {}
+        program, signers = _program(request, planned, manifest), {}
         reference = parse_reference(planned.spec.image)
-        login = asked.plan.logins.find(reference.registry, reference.repository)
-        for terms in asked.terms:
-            why = terms.objection(program)
-            if why and terms.dataset.signers:
+        login = request.plan.logins.find(reference.registry, reference.repository)
+        for terms in request.terms:
+            objection = terms.objection(program)
+            if objection and terms.dataset.signers:
                 verdict = self._admission.images.verdict(
-                    program, terms.dataset.signers, login, own=asked.plan.own, namespace_id=asked.key.namespace_id
+                    program, terms.dataset.signers, login, own=request.plan.own, namespace_id=request.key.namespace_id
                 )
                 if verdict is None:
                     raise Forbidden(f"dataset {terms.dataset.name}: the site is verifying the image's signature", hint="wait")
                 if verdict.signer is not None:
-                    why, signers[terms.dataset.name] = terms.objection(program, signed=True), verdict.signer.words
+                    objection, signers[terms.dataset.name] = terms.objection(program, signed=True), verdict.signer.words
                 elif not terms.knows_image(program.digests) and not verdict.is_final:
-                    why += ", and cannot verify its signature now"
+                    objection += ", and cannot verify its signature now"
                 elif not terms.knows_image(program.digests):
-                    why += f", and finds no signature of {' or '.join(signer.name for signer in terms.dataset.signers)}"
-            if why:
-                waiting = self._admission.waiting(asked.key.object_id, program, why)
+                    objection += f", and finds no signature of {' or '.join(signer.name for signer in terms.dataset.signers)}"
+            if objection:
+                waiting = self._admission.waiting(request.key.object_id, program, objection)
                 await asyncio.to_thread(self._site.note_waiting, terms.dataset.name, waiting)
-                raise _refusal(terms, f"{why} (container {planned.name})")
+                raise _refusal(terms, f"{objection} (container {planned.name})")
             await asyncio.to_thread(self._site.files.waiting.remove, terms.dataset.name, [program.id])
         return signers
 
@@ -215,25 +215,31 @@ def _refusal(terms: DatasetTerms, why: str) -> Forbidden:
     return Forbidden(f"dataset {terms.dataset.name}: {why}; ask {terms.dataset.contact}", hint=_HINT)
 
 
-def _pinned(planned: Planned) -> str:
-    """A runtime has an image under a name with a digest only if its contents have that digest."""
+def _pinned_digest(planned: Planned) -> str:
+    """Returns the digest in the container's image name; empty if it has none.
+
+    It can be trusted: a runtime has an image under such a name only if its contents have that digest.
+    """
     return parse_reference(planned.spec.image).digest
 
 
-def _program(asked: _Asked, planned: Planned, manifest: str) -> DatasetProgram:
-    digests = tuple(dict.fromkeys(filter(None, (_pinned(planned), manifest))))
-    changes = at_site(dict(planned.changes), [terms.dataset for terms in asked.terms])
+def _program(request: _DatasetRequest, planned: Planned, manifest: str) -> DatasetProgram:
+    digests = tuple(dict.fromkeys(filter(None, (_pinned_digest(planned), manifest))))
+    changes = at_site(dict(planned.changes), [terms.dataset for terms in request.terms])
     return DatasetProgram(image=without_scope(planned.spec.image), digests=digests, changes=changes)
 
 
-def _granted(asked: _Asked) -> frozenset[str]:
-    """The connections are those of the plan, which the firewall has: the terms may have changed since it was made."""
-    datasets, network = [terms.dataset for terms in asked.terms], asked.plan.network
+def _granted(request: _DatasetRequest) -> frozenset[str]:
+    """Returns, in words, the folders and connections that the Instance's containers may have open.
+
+    The connections come from the plan, which the firewall enforces: the terms may have changed since the plan was made.
+    """
+    datasets, network = [terms.dataset for terms in request.terms], request.plan.network
     reach = network.reach if network is not None and network.reach is not None else SiteLimit()
     return frozenset(
         (
-            *(f"the folder {one.path}" for one in datasets),
-            *(one.value for one in _HELD_OPEN if all(one in dataset.allow for dataset in datasets)),
+            *(f"the folder {dataset.path}" for dataset in datasets),
+            *(permission.value for permission in _HELD_OPEN if all(permission in dataset.allow for dataset in datasets)),
             *([Permission.INCOMING.value] if reach.incoming else []),
             *(f"connections to {workload}" for workload in reach.workloads),
             *(f"connections to {host}:{port}" for host, port in reach.databases),

@@ -31,15 +31,15 @@ class OpenRun(msgspec.Struct, frozen=True, kw_only=True):
     signers: dict[str, str] = {}
     """The signer that admitted the image, by dataset."""
     finished_s: float = 0.0
-    """When the container's previous run ended: with the same time later on, the start has failed."""
+    """When the container's previous run ended. If the runtime still reports this time later, the start has failed."""
 
 
 class DatasetUse(msgspec.Struct, frozen=True, kw_only=True):
-    """What one Instance has of datasets."""
+    """Records which datasets one Instance has, what it was granted, and its open runs."""
 
     datasets: tuple[str, ...]
     granted: frozenset[str] = frozenset()
-    """What its containers may have open: folders and ways out. The node stops them when it takes one of these back."""
+    """What its containers may have open: folders and connections. The node stops them when it takes one of these back."""
     runs: dict[str, OpenRun] = {}
     """By the container's id."""
 
@@ -59,7 +59,8 @@ class DatasetRuns:
         await self._end(instance, {id: "It ended; the node did not see how."})
         run = replace(run, entry=replace(run.entry, run=uuid.uuid4().hex[:12]))
         others = self.uses[instance].runs if instance in self.uses else {}
-        # the others still have what was withdrawn since the last look, and are to be stopped for it
+        # The other containers may still use a grant that was withdrawn since the last look. Keep it, so that they are stopped for
+        # it.
         granted = use.granted | self.uses[instance].granted if others else use.granted
         await self.keep(instance, replace(use, granted=granted, runs={**others, id: run}))
         await self.note(use.datasets, run.entry)
@@ -75,16 +76,18 @@ class DatasetRuns:
             await asyncio.to_thread(self._record.add, replace(entry, dataset=name), at_s or self._clock.now_s())
 
     async def see(self, instance: str, actual: Iterable[Container], *, why: str = "") -> None:
-        """Records the runs that have ended, given all containers of the Instance. ``why``: the node has just stopped them.
+        """Records the runs that have ended, given all containers of the Instance.
+
+        ``why`` is the reason, if the node has just stopped them.
 
         What cannot be written now is written at a later call.
         """
         if (use := self.uses.get(instance)) is None:
             return
-        there = {container.id: container for container in actual}
-        ends = {id: words for id, run in use.runs.items() if (words := _ending(run, there.get(id), why))}
+        by_id = {container.id: container for container in actual}
+        ends = {id: words for id, run in use.runs.items() if (words := _ending(run, by_id.get(id), why))}
         try:
-            await self._end(instance, ends, {id: one.finished_s for id, one in there.items()})
+            await self._end(instance, ends, {id: container.finished_s for id, container in by_id.items()})
         except OSError as error:
             log.warning("%s: the end of a run on a dataset cannot be recorded: %s", instance, error)
 
@@ -99,9 +102,12 @@ class DatasetRuns:
         for id, words in ends.items():
             if (use := self.uses.get(instance)) is not None and (run := use.runs.get(id)) is not None:
                 at_s = (times or {}).get(id, 0.0)
-                ended = replace(run.entry, event=RecordEvent.ENDED, detail=words)
-                await self.note(use.datasets, ended, at_s if at_s > run.finished_s else 0.0)
-                await self.keep(instance, replace(use, runs={other: one for other, one in use.runs.items() if other != id}))
+                end_entry = replace(run.entry, event=RecordEvent.ENDED, detail=words)
+                await self.note(use.datasets, end_entry, at_s if at_s > run.finished_s else 0.0)
+                await self.keep(
+                    instance,
+                    replace(use, runs={other_id: other_run for other_id, other_run in use.runs.items() if other_id != id}),
+                )
 
 
 def _ending(run: OpenRun, container: Container | None, why: str) -> str:

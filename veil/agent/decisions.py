@@ -44,7 +44,7 @@ class Action:
     ended_s: float = 0.0
     """RESTART: when the run before ended, 0 = unknown."""
     gives_back: bool = False
-    """REMOVE: whether the container has one try more for it."""
+    """REMOVE: True if the removed container's run does not count as one of its tries."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -64,37 +64,37 @@ class Observation:
     troubles: Mapping[str, Trouble] = field(default_factory=dict)
     healths: Mapping[str, ContainerHealth] = field(default_factory=dict)
     began_s: float = 0.0
-    """Since when its time counts, where it has a deadline."""
+    """When the time towards the Instance's deadline began, if it has one."""
 
 
 def decide(plan: InstancePlan, actual: Collection[Container], seen: Observation) -> Decision:
     """Returns the next actions, and when to look again."""
     histories, healths, began_s, now_s = seen.histories, seen.healths, seen.began_s, seen.now_s
-    there = {container.id: container for container in actual}
-    sidecars_last = (*(one for one in plan.everything if not one.sidecar), *reversed(plan.sidecars))
-    last = [Action(verb=Verb.STOP, id=added.id) for added in actual if is_added(added.labels) and is_running(added)]
-    if is_late(plan, there, histories, healths, began_s=began_s, now_s=now_s):
-        left = [one for one in sidecars_last if is_running(there.get(one.spec.id))]
-        return Decision(actions=(*(_stop(one, plan.grace_s) for one in left), *last))
+    by_id = {container.id: container for container in actual}
+    sidecars_last = (*(planned for planned in plan.everything if not planned.sidecar), *reversed(plan.sidecars))
+    ephemeral_stops = [Action(verb=Verb.STOP, id=added.id) for added in actual if is_added(added.labels) and is_running(added)]
+    if is_late(plan, by_id, histories, healths, began_s=began_s, now_s=now_s):
+        running = [planned for planned in sidecars_last if is_running(by_id.get(planned.spec.id))]
+        return Decision(actions=(*(_stop(planned, plan.grace_s) for planned in running), *ephemeral_stops))
     known = {planned.spec.id for planned in plan.everything}
     actions = [_remove(container) for container in actual if container.id not in known and not is_added(container.labels)]
-    if has_ended(plan, there, histories, healths):
-        left = [one for one in sidecars_last if one.sidecar and is_running(there.get(one.spec.id))]
-        return Decision(actions=(*actions, *(_stop(one, plan.grace_s) for one in left), *last))
+    if has_ended(plan, by_id, histories, healths):
+        running = [planned for planned in sidecars_last if planned.sidecar and is_running(by_id.get(planned.spec.id))]
+        return Decision(actions=(*actions, *(_stop(planned, plan.grace_s) for planned in running), *ephemeral_stops))
     end_s = began_s + plan.deadline_s if plan.deadline_s else 0.0
     wakes = [end_s] if end_s > now_s else []
-    is_held = False  # until one before has done what it does at its start
-    for planned in next_containers(plan, there, histories, healths):
-        if is_held and not is_running(there.get(planned.spec.id)):
+    is_held = False  # True while an earlier container has not finished its postStart hook
+    for planned in next_containers(plan, by_id, histories, healths):
+        if is_held and not is_running(by_id.get(planned.spec.id)):
             continue
-        is_held = is_held or (is_running(there.get(planned.spec.id)) and not healths.get(planned.name, ContainerHealth()).begun)
+        is_held = is_held or (is_running(by_id.get(planned.spec.id)) and not healths.get(planned.name, ContainerHealth()).begun)
         trouble = seen.troubles.get(planned.name)
         if trouble is not None and trouble.holds(now_s):
             wakes.append(trouble.until_s)
             continue
         health = healths.get(planned.name, ContainerHealth())
         history = histories.get(planned.name, History())
-        step = _container(plan, planned, there.get(planned.spec.id), history, health, now_s)
+        step = _container(plan, planned, by_id.get(planned.spec.id), history, health, now_s)
         if isinstance(step, float):
             wakes.append(step)
         else:
@@ -106,12 +106,12 @@ def decide(plan: InstancePlan, actual: Collection[Container], seen: Observation)
 def before_start(plan: InstancePlan, actual: Collection[Container], now_s: float) -> Decision:
     """Returns the actions for an Instance that must not run yet: all but the start.
 
-    What has run was another binding's, and goes.
+    A container that has run already belongs to another binding, and is removed.
     """
     ready = [container for container in actual if container.state is ContainerState.CREATED]
-    old = [_remove(container) for container in actual if container not in ready]
-    first = decide(plan, ready, Observation(now_s=now_s))
-    return Decision(actions=(*old, *(action for action in first.actions if action.verb is not Verb.START)))
+    removals = [_remove(container) for container in actual if container not in ready]
+    decision = decide(plan, ready, Observation(now_s=now_s))
+    return Decision(actions=(*removals, *(action for action in decision.actions if action.verb is not Verb.START)))
 
 
 def is_running(container: Container | None) -> bool:
@@ -125,7 +125,7 @@ def next_containers(
 
     The sidecars before it run beside it, and each has started before the next is made.
 
-    Once any of the others has been made, the init containers are over for good, whatever has become of their records.
+    Once a main container has been created, the init containers are over for good, whatever has become of their records.
     """
     if any(planned.spec.id in there or histories.get(planned.name, History()).started for planned in plan.containers):
         return plan.lasting
@@ -133,15 +133,15 @@ def next_containers(
         known = there.get(init.spec.id), histories.get(init.name, History()), ContainerHealth()
         if not init.sidecar and final(plan, init, *known) and not _has_succeeded(known[0]):
             return (init,)
-    begun: list[Planned] = []
+    sidecars: list[Planned] = []
     for init in plan.inits:
         container = there.get(init.spec.id)
         if init.sidecar:
-            begun.append(init)
+            sidecars.append(init)
             if not is_running(container) or not healths.get(init.name, ContainerHealth()).started:
-                return tuple(begun)
+                return tuple(sidecars)
         elif not _has_succeeded(container) or histories.get(init.name, History()).interrupted:
-            return (*begun, init)
+            return (*sidecars, init)
     return plan.lasting
 
 
@@ -153,10 +153,16 @@ def has_ended(
     plan: InstancePlan, there: Mapping[str, Container], histories: Mapping[str, History], healths: Mapping[str, ContainerHealth]
 ) -> bool:
     """True if all containers but the sidecars have ended for good, so that the sidecars may end."""
-    rest = [one for one in next_containers(plan, there, histories, healths) if not one.sidecar]
-    return bool(rest) and all(
-        final(plan, one, there.get(one.spec.id), histories.get(one.name, History()), healths.get(one.name, ContainerHealth()))
-        for one in rest
+    others = [planned for planned in next_containers(plan, there, histories, healths) if not planned.sidecar]
+    return bool(others) and all(
+        final(
+            plan,
+            planned,
+            there.get(planned.spec.id),
+            histories.get(planned.name, History()),
+            healths.get(planned.name, ContainerHealth()),
+        )
+        for planned in others
     )
 
 
@@ -180,8 +186,8 @@ def final(plan: InstancePlan, planned: Planned, container: Container | None, his
     if history.interrupted:  # its owner may rely on a single run
         return policy is RestartPolicy.NEVER and not _has_tries(plan, planned, history)
     succeeded = container is not None and container.exit_code == 0 and health.failed is None
-    said = verdict_on(plan, planned, container)
-    return succeeded or said is Says.FAIL or (said is Says.COUNT and not _has_tries(plan, planned, history))
+    policy_says = verdict_on(plan, planned, container)
+    return succeeded or policy_says is Says.FAIL or (policy_says is Says.COUNT and not _has_tries(plan, planned, history))
 
 
 def verdict_on(plan: InstancePlan, planned: Planned, container: Container | None) -> Says:
@@ -217,8 +223,8 @@ def is_late(
     end_s = began_s + plan.deadline_s
     if not plan.deadline_s or not began_s or now_s < end_s:
         return False
-    turn = [one for one in next_containers(plan, there, histories, healths) if not one.sidecar]
-    for planned in turn or plan.containers:
+    current = [planned for planned in next_containers(plan, there, histories, healths) if not planned.sidecar]
+    for planned in current or plan.containers:
         container = there.get(planned.spec.id)
         known = histories.get(planned.name, History()), healths.get(planned.name, ContainerHealth())
         if not final(plan, planned, container, *known) or (container is not None and container.finished_s >= end_s):
@@ -229,19 +235,19 @@ def is_late(
 def _container(
     plan: InstancePlan, planned: Planned, container: Container | None, history: History, health: ContainerHealth, now_s: float
 ) -> list[Action] | float:
-    """What to do now, or when there will be something to do."""
-    over = final(plan, planned, container, history, health)
-    if container is not None and not over and container.labels.get(LABEL_SPEC) != planned.digest:
+    """Returns the actions for one container, or the time at which there will be some."""
+    is_over = final(plan, planned, container, history, health)
+    if container is not None and not is_over and container.labels.get(LABEL_SPEC) != planned.digest:
         return [_remove(container), _do(Verb.CREATE, planned), _do(Verb.START, planned)]
     has_old_values = container is not None and container.labels.get(LABEL_VALUES) != planned.spec.labels.get(LABEL_VALUES)
     if container is not None and container.state is ContainerState.CREATED:
-        made_again = [_remove(container), _do(Verb.CREATE, planned)] if has_old_values else []
-        return [*made_again, _do(Verb.START, planned)]
+        recreation = [_remove(container), _do(Verb.CREATE, planned)] if has_old_values else []
+        return [*recreation, _do(Verb.START, planned)]
     if container is not None and container.state is ContainerState.RUNNING:
         if health.failed is None:
             return []
         return [_stop(planned, plan.grace_s if health.grace_s is None else health.grace_s)]
-    if over:
+    if is_over:
         return []
     if container is None and not history.started:
         return [_do(Verb.CREATE, planned), _do(Verb.START, planned)]
@@ -266,8 +272,8 @@ def _restart(
     restart = Action(verb=Verb.RESTART, id=planned.spec.id, container=planned.name, ended_s=ended_s)
     if container is not None and container.state is ContainerState.EXITED and not fresh:
         return [restart]
-    lost = [replace(_remove(container), container=planned.name, gives_back=ignored)] if container is not None else []
-    return [*lost, _do(Verb.CREATE, planned), restart]
+    removals = [replace(_remove(container), container=planned.name, gives_back=ignored)] if container is not None else []
+    return [*removals, _do(Verb.CREATE, planned), restart]
 
 
 def _do(verb: Verb, planned: Planned) -> Action:

@@ -26,7 +26,7 @@ UNSEEN, UNSEEN_CODE = "Unknown", 255
 
 
 def last_end(container: Container, history: History) -> RunEnd:
-    """Returns the end to remember, now that the runtime says this of a container."""
+    """Returns the end to remember, given the runtime's latest description of a container."""
     if is_running(container):
         return NO_END if history.interrupted else history.end  # a shutdown was cut short
     if container.state is ContainerState.CREATED or history.interrupted or not history.started:
@@ -61,10 +61,10 @@ def container_reports(
     plan: InstancePlan, actual: Collection[Container], seen: Observation, address: str = ""
 ) -> tuple[ContainerReport, ...]:
     """Returns what the readers of an Instance's logs learn of each container."""
-    there = {container.id: container for container in actual}
+    by_id = {container.id: container for container in actual}
 
     def report(planned: Planned) -> ContainerReport:
-        container, history = there.get(planned.spec.id), seen.histories[planned.name]
+        container, history = by_id.get(planned.spec.id), seen.histories[planned.name]
         health = seen.healths.get(planned.name, ContainerHealth())
         return ContainerReport(
             name=planned.name,
@@ -84,7 +84,7 @@ def _last_words(plan: InstancePlan, planned: Planned, history: History) -> bytes
     if (path := planned.spec.last_words) is None:
         return b""
     share = min(LAST_WORDS_MAX_BYTES, REPLICA_LAST_WORDS_MAX_BYTES // len(plan.everything))
-    own, *logs = (one if history.has_ended else previous_of(one) for one in (path, planned.spec.stdout, planned.spec.stderr))
+    own, *logs = (file if history.has_ended else previous_of(file) for file in (path, planned.spec.stdout, planned.spec.stderr))
     quotes = planned.quotes_log and history.end.exit_code != 0
     return last_words.read(own, share) or (last_words.quoted(logs)[-share:] if quotes else b"")
 

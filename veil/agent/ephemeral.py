@@ -45,14 +45,17 @@ class EphemeralContainers:
         self._known: dict[ReplicaKey, dict[str, bytes]] = {}
 
     def of(self, key: ReplicaKey) -> dict[str, bytes]:
-        """Returns the names of all that an Instance has had, each with why it did not start."""
+        """Returns the names of all ephemeral containers that an Instance has had, each with why it did not start."""
         if key not in self._known:
             files = [self._file(key, name) for name in self._parts.logs.containers(key.text)]
             self._known[key] = {file.parent.name: file.read_bytes() for file in files if file.exists()}
         return self._known[key]
 
     def add(self, desired: DesiredInstance, container: Obj, runtime: Runtime) -> None:
-        """Has the next look start a container. Raises InvalidInput, Conflict, AlreadyExists, LimitExceeded, Unavailable."""
+        """Adds a container, which the next look starts.
+
+        Raises InvalidInput, Conflict, AlreadyExists, LimitExceeded, Unavailable.
+        """
         key, plan, planned = desired.key, self._plans.of(desired), self._plans.of_ephemeral(desired, container)
         parse_reference(planned.spec.image)
         _check_runtime(runtime, plan, planned)
@@ -75,16 +78,16 @@ class EphemeralContainers:
         self._plans.ephemeral.setdefault(key, {})[planned.name] = planned
 
     async def tend(self, key: ReplicaKey, plan: InstancePlan) -> None:
-        """Starts those that wait. It removes those that have ended, and those of an earlier agent."""
+        """Starts the ephemeral containers that wait. It removes those that have ended, and those of an earlier agent."""
         if not self.of(key):
             return
         wanted = self._plans.ephemeral.get(key, {})
         for planned in list(wanted.values()):
             if not self._executor.history(key, planned.name).started:
                 await self._start(key, plan, planned)
-        there = _ephemeral_among(await self._parts.containers.of(key))
+        by_name = _ephemeral_among(await self._parts.containers.of(key))
         for name in list(self.of(key)):
-            container, history = there.get(name), self._executor.history(key, name)
+            container, history = by_name.get(name), self._executor.history(key, name)
             if name in self._plans.ephemeral.get(key, ()) and (is_running(container) or not history.started):
                 continue
             if container is not None:
@@ -108,7 +111,7 @@ class EphemeralContainers:
         return None
 
     def _give_up(self, key: ReplicaKey, planned: Planned, reason: str, message: str) -> None:
-        """`kubectl debug` prints the log of a container that has ended, so the message goes there too."""
+        """Records that a container did not start. The message also goes into its log, which `kubectl debug` prints."""
         del self._plans.ephemeral[key][planned.name]
         self._parts.images.do_without(key, planned.spec.image)
         why = self.of(key)[planned.name] = message.encode()[:_WHY_MAX_BYTES]
@@ -119,10 +122,10 @@ class EphemeralContainers:
             planned.spec.stderr.write_text(f"{message}\n")
 
     def reports(self, key: ReplicaKey, actual: Collection[Container]) -> tuple[ContainerReport, ...]:
-        """Returns how each one fares."""
-        there, reports = _ephemeral_among(actual), []
+        """Returns a report on each ephemeral container of the Instance."""
+        by_name, reports = _ephemeral_among(actual), []
         for name, why in self.of(key).items():
-            container, history = there.get(name), self._executor.history(key, name)
+            container, history = by_name.get(name), self._executor.history(key, name)
             if container is not None and is_running(container):
                 reports.append(ContainerReport(name=name, started_s=int(container.started_s)))
             elif name in self._plans.ephemeral.get(key, ()) and not history.started:
@@ -134,7 +137,7 @@ class EphemeralContainers:
         return tuple(reports)
 
     def forget(self, key: ReplicaKey) -> None:
-        """Forgets those of an Instance whose containers and logs are gone."""
+        """Forgets the ephemeral containers of an Instance whose containers and logs are gone."""
         self._known.pop(key, None)
         self._plans.ephemeral.pop(key, None)
 

@@ -53,8 +53,8 @@ log = logging.getLogger(__name__)
 STARTS_AT_ONCE = 12
 """How many creations run at a time, and how many starts beside them.
 
-One namespace gets eight: more only makes each slower (16 a second on two cores).
-A start does not queue behind creations: the first replicas, and a container that is restarted, would wait for the last replica.
+One namespace gets eight of them, because more would only make each slower (16 a second on two cores). A start does not queue
+behind creations. Otherwise the first replicas, and a container that is restarted, would wait for the last replica.
 """
 
 START_MAX_S = 900.0
@@ -69,7 +69,7 @@ WHOLE = ""
 
 
 class RestartTable(Protocol):
-    """The journal's memory of restarts, by instance and container."""
+    """Remembers restarts in the journal, by Instance and container."""
 
     def get(self, instance: str, container: str) -> RestartRow: ...
 
@@ -129,7 +129,7 @@ class Executor:
         return not stuck
 
     async def make_ready(self, key: ReplicaKey, plan: InstancePlan) -> None:
-        """Prepares an Instance whose place is only reserved, without starting it. What fails is left until it may run.
+        """Prepares an Instance whose place is only reserved, without starting it. A failed step waits until the Instance may run.
 
         Its images are fetched: a reservation rarely falls through, and on a chain that takes minutes to be final the download is
         over by then. Its network is not made, because its neighbours would see it, and its ports would be taken.
@@ -383,8 +383,8 @@ class Executor:
 
         The present run counts as one try, unless the podFailurePolicy forgives failures of the node.
         """
-        tried = 0 if forgives_nodes(plan.failure_rules) else 1
-        counts = {planned.name: self.history(key, planned.name).count + tried for planned in plan.everything}
+        used_tries = 0 if forgives_nodes(plan.failure_rules) else 1
+        counts = {planned.name: self.history(key, planned.name).count + used_tries for planned in plan.everything}
         self._restarts.forget(key.text)
         if plan.restarts_max is not None:
             for container, count in counts.items():
@@ -394,5 +394,5 @@ class Executor:
         return history_in(self._restarts.get(key.text, container))
 
     def remember(self, key: ReplicaKey, container: str, history: History) -> None:
-        """Raises StorageUnavailable."""
+        """Writes a container's history to the journal. Raises StorageUnavailable."""
         self._restarts.put(key.text, container, RestartRow(history.count, history.last_s, history.backoff_s, history.end))

@@ -8,7 +8,7 @@ from veil.types import ReplicaKey
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Grace:
-    """How long stops may take: ``most_s`` between the stop signal and SIGKILL, and no time for the Instances ``at_once``."""
+    """Limits how long stops may take: ``most_s`` from the stop signal to SIGKILL, and no time for the Instances ``at_once``."""
 
     most_s: float = GRACE_MAX_S
     at_once: frozenset[ReplicaKey] = frozenset()

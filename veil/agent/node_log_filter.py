@@ -1,7 +1,7 @@
-"""Keeps the exact figures of what runs here out of the node's log, where a runtime's words may quote them.
+"""Keeps the exact resource figures of Instances out of the node's log, where a runtime's messages may quote them.
 
-They are demand, and a log is shown to others. Names, ports, digests and counts stay as they are: only a number that stands by
-itself and is a figure of an Instance is left out.
+These figures are the Instances' demand, which is confidential, and a log is shown to others. Names, ports, digests and counts
+stay as they are: only a number that stands by itself and is a figure of an Instance is left out.
 """
 
 import logging
@@ -14,10 +14,10 @@ from veil.wire.objects import Resources
 HIDDEN = "…"
 
 REMEMBERED = 10_000
-"""Figures of Instances that have gone are kept, because errors about them may still come; the oldest go first."""
+"""How many figures are kept; the oldest go first. Those of removed Instances stay, because errors about them may still come."""
 
 PLAIN_DIGITS = 4
-"""A number without a unit is hidden from so many digits on: shorter ones are exit codes and counts."""
+"""A number without a unit is hidden only if it has at least this many digits: shorter ones are exit codes and counts."""
 
 _NUMBER = re.compile(r"(?<![\w:./@#=-])(\d+(?:\.\d+)?)(\s?(?:[kKMGT]i?B?|[Bb]ytes?|milli|m|cores?|cpus?|CPUs?)\b)?(?![\w/@:-])")
 _FORMATTER = logging.Formatter()
@@ -32,10 +32,10 @@ class FigureFilter(logging.Filter):
 
     def learn(self, resources: Iterable[Resources]) -> None:
         """Hides from now on the figures that these resources ask for."""
-        for container in dict.fromkeys(container for one in resources for container in one.containers.values()):
-            self._figures |= dict.fromkeys(_of_cpu(container.cpu_milli))
+        for container in dict.fromkeys(container for instance in resources for container in instance.containers.values()):
+            self._figures |= dict.fromkeys(_cpu_spellings(container.cpu_milli))
             for size_bytes in (container.memory_bytes, container.disk_bytes):
-                self._figures |= dict.fromkeys(_of_bytes(size_bytes))
+                self._figures |= dict.fromkeys(_size_spellings(size_bytes))
 
     def filter(self, record: logging.LogRecord) -> bool:
         if isinstance(record.args, tuple):
@@ -49,21 +49,21 @@ class FigureFilter(logging.Filter):
     def without(self, text: str) -> str:
         return _NUMBER.sub(self._shown, text)
 
-    def _shown(self, found: re.Match[str]) -> str:
-        number, unit = found[1], found[2] or ""
-        hidden = number in self._figures and (unit or len(number) >= PLAIN_DIGITS)
-        return HIDDEN + unit if hidden else found[0]
+    def _shown(self, match: re.Match[str]) -> str:
+        number, unit = match[1], match[2] or ""
+        is_hidden = number in self._figures and (unit or len(number) >= PLAIN_DIGITS)
+        return HIDDEN + unit if is_hidden else match[0]
 
 
-def _of_cpu(milli: int) -> list[str]:
+def _cpu_spellings(milli: int) -> list[str]:
     """Returns a CPU figure as Kubernetes, people and the kernel (a quota in µs) write it."""
     return [str(milli), f"{milli / 1000:g}", str(milli * 100)] if milli else []
 
 
-def _of_bytes(size_bytes: int) -> list[str]:
+def _size_spellings(size_bytes: int) -> list[str]:
     """Returns a size in bytes, and in every larger unit that it is a whole number of."""
-    found = [str(size_bytes)] if size_bytes else []
+    spellings = [str(size_bytes)] if size_bytes else []
     for unit_bytes in (1 << 10, 1 << 20, 1 << 30):
         if size_bytes and size_bytes % unit_bytes == 0:
-            found.append(str(size_bytes // unit_bytes))
-    return found
+            spellings.append(str(size_bytes // unit_bytes))
+    return spellings

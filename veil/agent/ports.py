@@ -13,7 +13,7 @@ from veil.wire.peers.status import StatusDetails
 
 
 class SessionSource(Protocol):
-    """Serves what users ask of an Instance that runs here. Every method raises NotFound for one that does not."""
+    """Serves users' requests to an Instance that runs here. Every method raises NotFound for an Instance that does not."""
 
     def logs(self, key: ReplicaKey, options: LogOptions) -> AsyncIterator[bytes]:
         """Yields what a container wrote. Raises InvalidInput if there are several and none is named."""
@@ -32,7 +32,7 @@ class SessionSource(Protocol):
         ...
 
     def restart(self, key: ReplicaKey, *, grace_s: float | None = None) -> ExecSession:
-        """Ends the Instance and starts it again. The session ends when the old one has."""
+        """Ends the Instance and starts it again. The session ends when the old run has ended."""
         ...
 
     async def open_port(self, key: ReplicaKey, port: int) -> ExecSession:
@@ -60,7 +60,7 @@ class InstanceRunner(Protocol):
     def set_desired(
         self, desired: Mapping[ReplicaKey, DesiredInstance], ended: Iterable[ReplicaKey] = (), *, grace: Grace | None = None
     ) -> None:
-        """Sets exactly which Instances run here. ``ended`` are reported as gone even if there never was anything of them."""
+        """Sets exactly which Instances run here. ``ended`` are reported as gone even if this node never had anything of them."""
         ...
 
     def desired(self) -> Mapping[ReplicaKey, DesiredInstance]:
@@ -76,7 +76,7 @@ class InstanceRunner(Protocol):
         ...
 
     def words(self) -> dict[ReplicaKey, tuple[str, str]]:
-        """Returns reason and full message of each Instance that does not simply run, for callers who may read its logs."""
+        """Returns reason and full message of each Instance whose status has a reason, for callers who may read its logs."""
         ...
 
     async def disk_bytes(self, key: ReplicaKey) -> int:

@@ -1,6 +1,6 @@
 """Brings one Instance closer to what is desired: runs, evicts or restarts it, or ends and forgets it.
 
-Each method may be called again at any time, also by another agent after a crash in the middle: it follows from what there is.
+Each method acts on the present state. So it may be called again at any time, also by another agent after a crash in the middle.
 """
 
 import asyncio
@@ -45,7 +45,7 @@ from veil.wire.peers.containers import OOM_KILLED
 log = logging.getLogger(__name__)
 
 PASSES_MAX = 4
-"""How often one look decides again after it has acted; what is left then is done in a next look."""
+"""How often one look at an Instance decides and acts. The next look does what is left then."""
 
 REMOVALS_AT_ONCE = 3
 """How many Instances' volumes are removed at a time. Each takes one of the threads that starts need too: five on one core."""
@@ -56,7 +56,10 @@ STOPPING_LOOK_S = 1.0
 """How often the containers of a Pod with ``once`` are reported while they stop."""
 
 FENCED = "/fenced"
-"""This row among such a Pod's restarts says that its node was cut off for too long. No container has that name."""
+"""This row in the restart table of a Pod with ``once`` says that its node was cut off for too long.
+
+No container has that name.
+"""
 
 
 class InstanceReconciler:
@@ -108,7 +111,7 @@ class InstanceReconciler:
         self._containers.expect(plan)
         if plan.datasets and self._datasets is not None:
             plan = self._datasets.limited(plan)
-            await self._hold_to_rules(self._datasets, desired.key, self._plans.with_ephemeral(desired.key, plan))
+            await self._enforce_dataset_rules(self._datasets, desired.key, self._plans.with_ephemeral(desired.key, plan))
         if (eviction := self._evictions.pending(desired.key)) is not None:
             await self._evict(desired.key, plan, eviction)
         if message := self._evictions.marked(desired.key):
@@ -141,26 +144,26 @@ class InstanceReconciler:
         except OSError as error:  # the next look tries again
             log.warning("%s: the files of a changed ConfigMap or Secret cannot be written: %s", key.text, error.strerror)
 
-    async def _hold_to_rules(self, datasets: DatasetGuard, key: ReplicaKey, plan: InstancePlan) -> None:
-        """Stops at once what runs under a rule that is withdrawn, and gives what goes on the connections of now."""
+    async def _enforce_dataset_rules(self, datasets: DatasetGuard, key: ReplicaKey, plan: InstancePlan) -> None:
+        """Stops at once the containers whose permission the site has withdrawn. Others get the connections that it allows now."""
         ids = [planned.spec.id for planned in plan.everything]
         actual = await self._containers.of(key, ids)
         running = [container for container in actual if container.state is ContainerState.RUNNING]
-        if why := await datasets.withdrawn(key, plan, running):
-            log.warning("%s is stopped: %s", key.text, why)
+        if reason := await datasets.withdrawn(key, plan, running):
+            log.warning("%s is stopped: %s", key.text, reason)
             self._prober.forget(key)
             await self._containers.stop_all(running, grace_s=0)
             await datasets.runs.see(key.text, actual)
-            await datasets.runs.see(key.text, await self._containers.of(key, ids), why=why)
+            await datasets.runs.see(key.text, await self._containers.of(key, ids), why=reason)
             return
         await datasets.runs.see(key.text, actual)
         if running and plan.network is not None and self._networks is not None:
             await self._networks.prepare(plan.network)
 
     async def _ends_for_good(self, desired: DesiredInstance, plan: InstancePlan) -> bool:
-        """Stops a Pod with ``once`` that is deleted, has failed or is fenced and has no claim. False for any other."""
+        """Stops a Pod with ``once`` that is deleted, has failed, or is fenced and has no claim. Returns False for any other."""
         key = desired.key
-        is_cut_off = not desired.runs and not any(one.kind is VolumeKind.CLAIM for one in plan.volumes)
+        is_cut_off = not desired.runs and not any(volume.kind is VolumeKind.CLAIM for volume in plan.volumes)
         if desired.stop_s is None and not is_cut_off and not self._is_fenced(key):
             return False
         actual = await self._actual(key, plan)
@@ -172,7 +175,7 @@ class InstanceReconciler:
         self._prober.forget(key)
         plan = replace(plan, is_ending=True)
         if any(map(is_running, actual)):
-            await self._stop_watched(key, plan, actual)
+            await self._stop_and_report(key, plan, actual)
         if self._assignments.goes_on(key):
             await self._decide(key, plan)
         return True
@@ -180,19 +183,19 @@ class InstanceReconciler:
     def _is_fenced(self, key: ReplicaKey) -> bool:
         return bool(self._restarts.get(key.text, FENCED).last_s)
 
-    async def _stop_watched(self, key: ReplicaKey, plan: InstancePlan, actual: list[Container]) -> None:
-        """Stops the containers, and reports them meanwhile. A further deletion may shorten their time."""
+    async def _stop_and_report(self, key: ReplicaKey, plan: InstancePlan, actual: list[Container]) -> None:
+        """Stops the containers, and reports them meanwhile. A further deletion may shorten their grace period."""
 
         def grace_s() -> float:
             desired = self._assignments.get(key)
             asked_s = plan.grace_s if desired is None or desired.stop_s is None else desired.stop_s
             return min(asked_s, DATASET_GRACE_MAX_S) if plan.datasets else asked_s
 
-        running, first_s, began_s = list(filter(is_running, actual)), grace_s(), self._clock.monotonic_s()
+        running, first_grace_s, began_s = list(filter(is_running, actual)), grace_s(), self._clock.monotonic_s()
         await self._decide(key, plan)
-        stopping = asyncio.create_task(self._containers.stop_all(running, grace_s=first_s))
+        stopping = asyncio.create_task(self._containers.stop_all(running, grace_s=first_grace_s))
         try:
-            while grace_s() >= min(first_s, self._clock.monotonic_s() - began_s):
+            while grace_s() >= min(first_grace_s, self._clock.monotonic_s() - began_s):
                 await asyncio.wait([stopping], timeout=STOPPING_LOOK_S)
                 if stopping.done():
                     return stopping.result()
@@ -202,7 +205,7 @@ class InstanceReconciler:
         return await self._containers.stop_all(running, grace_s=0)
 
     async def _waits(self, desired: DesiredInstance, plan: InstancePlan) -> bool:
-        """True if nothing of the Instance runs, or may run, until it may be started."""
+        """True if the Instance has to wait for a coordinator or a claim. It then stops what runs, and publishes why."""
         actual = await self._actual(desired.key, plan)
         running = [container for container in actual if container.state is ContainerState.RUNNING]
         goes_on = any(not is_added(container.labels) for container in running) or (
@@ -220,27 +223,28 @@ class InstanceReconciler:
         return True
 
     def _has_ended(self, key: ReplicaKey, plan: InstancePlan, actual: list[Container]) -> bool:
-        """True if nothing of it would be started in any case."""
-        there = {container.id: container for container in actual}
+        """True if all containers but the sidecars have ended for good, so that none would be started in any case."""
+        by_id = {container.id: container for container in actual}
         return has_ended(
-            plan, there, {planned.name: self._executor.history(key, planned.name) for planned in plan.everything}, {}
+            plan, by_id, {planned.name: self._executor.history(key, planned.name) for planned in plan.everything}, {}
         )
 
     async def _evict(self, key: ReplicaKey, plan: InstancePlan, eviction: Eviction) -> None:
-        """End it and free its disk. It begins anew, init containers first, or is over for good where it has no further try.
+        """Ends the Instance and frees its disk. It restarts with its init containers, or ends for good if it has no try left.
 
-        Its restarts are forgotten first and it is marked last: a crash in between ends it once more, or shows it as lost.
+        Its restarts are forgotten first, and it is marked as evicted last. A crash in between ends it once more, or shows it as
+        lost.
         """
         self._prober.forget(key)
-        goes_on = all(may_try_again(plan, planned, self._executor.history(key, planned.name)) for planned in plan.everything)
-        if goes_on:
+        will_restart = all(may_try_again(plan, planned, self._executor.history(key, planned.name)) for planned in plan.everything)
+        if will_restart:
             self._executor.forget_runs(key, plan)
-        there = await self._containers.of(key, [planned.spec.id for planned in plan.everything])
-        await self._containers.remove_all(key, there, grace_s=GRACE_S)
+        containers = await self._containers.of(key, [planned.spec.id for planned in plan.everything])
+        await self._containers.remove_all(key, containers, grace_s=GRACE_S)
         self._logs.remove(key.text)
         self.ephemeral.forget(key)
         await self._remove_volumes(key.text, key.namespace_id)
-        if not goes_on:
+        if not will_restart:
             await asyncio.to_thread(self._evictions.mark, key, eviction)
         pause = self._evictions.done(key, eviction)
         for planned in plan.everything:
@@ -252,8 +256,8 @@ class InstanceReconciler:
         self._restarts.forget(key.text)
         self._troubles.forget(key)
         self._assignments.publish(key, terminating(self._assignments.statuses.get(key), self._clock.now_s()))
-        there = await self._containers.of(key, [planned.spec.id for planned in plan.everything])
-        await self._containers.remove_all(key, there, grace_s=grace_s)
+        containers = await self._containers.of(key, [planned.spec.id for planned in plan.everything])
+        await self._containers.remove_all(key, containers, grace_s=grace_s)
         self._logs.remove(key.text)
         self.ephemeral.forget(key)
         await self._remove_volumes(key.text, key.namespace_id)
@@ -263,11 +267,14 @@ class InstanceReconciler:
         return None if decision.wake_s is None else max(0.0, decision.wake_s - self._clock.now_s())
 
     async def _actual(self, key: ReplicaKey, plan: InstancePlan) -> list[Container]:
-        """Returns an Instance's containers, and notes how those have ended that do not run."""
-        there = {one.id: one for one in await self._containers.of(key, [planned.spec.id for planned in plan.everything])}
-        for planned in [planned for planned in plan.everything if planned.spec.id in there]:
-            container, history = there[planned.spec.id], self._executor.history(key, planned.name)
-            there[container.id] = as_remembered(plan, planned, container, history)
+        """Returns an Instance's containers, and records the end of each that does not run."""
+        by_id = {
+            container.id: container
+            for container in await self._containers.of(key, [planned.spec.id for planned in plan.everything])
+        }
+        for planned in [planned for planned in plan.everything if planned.spec.id in by_id]:
+            container, history = by_id[planned.spec.id], self._executor.history(key, planned.name)
+            by_id[container.id] = as_remembered(plan, planned, container, history)
             if (end := last_end(container, history)) == history.end:
                 continue
             if end.reason == OOM_KILLED:
@@ -276,9 +283,9 @@ class InstanceReconciler:
                 self._executor.remember(key, planned.name, replace(history, end=end))
             except StorageUnavailable as error:  # the status has to go out on a full disk too
                 log.warning("%s: the end of container %s is not recorded: %s", key.text, planned.name, error.message)
-        gone = [planned for planned in plan.containers if planned.spec.id not in there]
+        gone = [planned for planned in plan.containers if planned.spec.id not in by_id]
         completed = [as_completed(plan, planned, self._executor.history(key, planned.name)) for planned in gone]
-        return [*there.values(), *filter(None, completed)]
+        return [*by_id.values(), *filter(None, completed)]
 
     async def _decide(self, key: ReplicaKey, plan: InstancePlan) -> Decision:
         """Returns what to do now, and publishes the status on the way."""
@@ -286,7 +293,7 @@ class InstanceReconciler:
         if self._datasets is not None:
             await self._datasets.runs.see(key.text, actual)
         stopping = {planned.name: ContainerHealth(ready=False) for planned in plan.lasting}
-        seen = Observation(
+        observation = Observation(
             histories={planned.name: self._executor.history(key, planned.name) for planned in plan.everything},
             troubles=self._troubles.of(key),
             healths=stopping if plan.is_ending else self._prober.watch(key, plan.lasting, actual),
@@ -295,16 +302,21 @@ class InstanceReconciler:
         )
         refused = self._networks.refused(key.text) if self._networks is not None else ""
         if plan.is_ending:
-            status, cause = ending_status(plan, actual, seen, is_fenced=self._is_fenced(key)), ""
+            status, cause = ending_status(plan, actual, observation, is_fenced=self._is_fenced(key)), ""
         else:
-            status, cause = instance_status(plan, actual, seen, pulling=self._images.pulling_for(key), refused=refused)
+            status, cause = instance_status(plan, actual, observation, pulling=self._images.pulling_for(key), refused=refused)
         address = self._networks.address_of(key.text) if self._networks is not None else ""
-        self._assignments.containers[key] = container_reports(plan, actual, seen, address) + self.ephemeral.reports(key, actual)
+        self._assignments.containers[key] = container_reports(plan, actual, observation, address) + self.ephemeral.reports(
+            key, actual
+        )
         self._assignments.publish(key, status, said=cause)
-        return decide(plan, actual, seen)
+        return decide(plan, actual, observation)
 
     async def remove(self, key: ReplicaKey) -> None:
-        """Stop what there is of an Instance, then forget it (its restarts, too: should it come back, it begins anew)."""
+        """Removes an Instance's containers and files, and forgets it.
+
+        Its restarts go too, so it starts afresh if it comes back.
+        """
         self._plans.forget(key)
         self._images.forget(key)
         self._troubles.forget(key)
@@ -319,7 +331,7 @@ class InstanceReconciler:
             return
         self._prober.forget(key)
         self._evictions.forget(key)
-        self._restarts.forget(key.text)  # first: a crash on the way must not leave restarts to the next of that name
+        self._restarts.forget(key.text)  # first, so that a crash cannot leave them to the next Instance of that name
         if actual:
             if any(container.state is not ContainerState.CREATED for container in actual):
                 self._assignments.publish(key, terminating(self._assignments.statuses.get(key), self._clock.now_s()))
@@ -339,7 +351,7 @@ class InstanceReconciler:
         self._volumes.guest_claims.release(instance)
 
     async def remove_files(self, instance: str, namespace_id: NamespaceId = NO_NAMESPACE) -> None:
-        """Removes all but its containers. The namespace is not known of what an earlier agent has left."""
+        """Removes all of an Instance but its containers. The namespace is unknown for what an earlier agent has left."""
         self._logs.remove(instance)
         await self._remove_volumes(instance, namespace_id, for_good=True)
         await asyncio.to_thread(self._evictions.remove, instance)

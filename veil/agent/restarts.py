@@ -6,9 +6,9 @@ from veil.types import ReplicaKey
 
 
 class RestartSession:
-    """An ExecSession without output, which ends with 0 once nothing of the old Instance runs.
+    """Acts as an ExecSession without output, which ends with 0 once nothing of the old Instance runs.
 
-    ``grace_s``: the most that its containers are given to end; None for what their template says.
+    ``grace_s`` is the longest time that its containers get to end; None for what their template says.
     """
 
     def __init__(self, grace_s: float | None) -> None:

@@ -45,7 +45,7 @@ class InstanceSessions:
 
     def _may_write(self, key: ReplicaKey, container: str) -> bool:
         """False once the container has ended for good, even if others of its Instance go on."""
-        is_over = any(one.name == container and one.is_over for one in self._assignments.containers.get(key, ()))
+        is_over = any(report.name == container and report.is_over for report in self._assignments.containers.get(key, ()))
         return self._assignments.goes_on(key) and not is_over
 
     async def logs(self, key: ReplicaKey, options: LogOptions) -> AsyncIterator[bytes]:
@@ -97,7 +97,7 @@ class InstanceSessions:
     def restart(self, key: ReplicaKey, *, grace_s: float | None = None) -> ExecSession:
         """Ends the Instance and starts it again: init containers first, with the data of its claims alone.
 
-        What is given back ends when the old one has. Raises NotFound.
+        The returned session ends when the old run has ended. Raises NotFound.
         """
         self._assignments.find(key)
         self._wake(key)
@@ -125,11 +125,11 @@ class InstanceSessions:
 
 def _names(desired: DesiredInstance) -> list[str]:
     """Returns the names of the containers, and then of the sidecars."""
-    listed = desired.spec.get("containers")
-    return [str(one.get("name", "")) for one in lasting(desired.spec)] if isinstance(listed, list) else []
+    containers = desired.spec.get("containers")
+    return [str(container.get("name", "")) for container in lasting(desired.spec)] if isinstance(containers, list) else []
 
 
 def _only_container(desired: DesiredInstance | None) -> str:
     """Returns the container's name if the template has only one besides init containers; else empty."""
-    is_one = desired is not None and isinstance(listed := desired.spec.get("containers"), list) and len(listed) == 1
-    return _names(desired)[0] if is_one and desired is not None else ""
+    has_one = desired is not None and isinstance(containers := desired.spec.get("containers"), list) and len(containers) == 1
+    return _names(desired)[0] if has_one and desired is not None else ""

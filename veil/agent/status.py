@@ -1,7 +1,7 @@
 """Derives an Instance's status: phase, stable reason, and a message without figures. Pure.
 
-Running means that every container runs; whether it is ready is said beside it. An Instance whose container waits for its next
-try is Creating (Pending until something of it has run), so that a phase alone never looks better than it is.
+Running means that every container runs; a separate field says whether the Instance is ready. An Instance whose container waits
+for its next try is Creating (Pending until something of it has run), so that a phase alone never looks better than it is.
 """
 
 from collections.abc import Collection
@@ -94,40 +94,41 @@ def instance_status(
 ) -> ExplainedStatus:
     """Returns the Instance's status now.
 
-    ``pulling``: the images that are on their way. ``refused``: what to say of its connections while there is nothing else.
+    ``pulling`` has the images that are being fetched. ``refused`` is the message about refused connections, which a running
+    Instance shows if it has no other.
     """
     histories, healths, began_s, now_s = seen.histories, seen.healths, seen.began_s, seen.now_s
-    there = {container.id: container for container in actual}
-    sights = [
-        _Sight(
+    by_id = {container.id: container for container in actual}
+    all_facts = [
+        _ContainerFacts(
             plan=plan,
             planned=planned,
-            container=there.get(planned.spec.id),
+            container=by_id.get(planned.spec.id),
             history=histories.get(planned.name, History()),
             health=healths.get(planned.name, ContainerHealth()),
             trouble=seen.troubles.get(planned.name),
         )
         for planned in plan.everything
     ]
-    turn = {planned.name for planned in next_containers(plan, there, histories, healths)}
-    ended = has_ended(plan, there, histories, healths)
-    shown = [sight for sight in sights if sight.planned.name in turn and not (ended and sight.planned.sidecar)]
-    left = [sight for sight in sights if ended and sight.planned.sidecar and sight.running]
-    late = is_late(plan, there, histories, healths, began_s=began_s, now_s=now_s)
+    current_names = {planned.name for planned in next_containers(plan, by_id, histories, healths)}
+    ended = has_ended(plan, by_id, histories, healths)
+    current = [facts for facts in all_facts if facts.planned.name in current_names and not (ended and facts.planned.sidecar)]
+    running_sidecars = [facts for facts in all_facts if ended and facts.planned.sidecar and facts.running]
+    late = is_late(plan, by_id, histories, healths, began_s=began_s, now_s=now_s)
     phase, reason, message, cause = (
-        _late(sights) if late else _summary(shown, any(sight.history.started for sight in sights), pulling, now_s)
+        _late(all_facts) if late else _summary(current, any(facts.history.started for facts in all_facts), pulling, now_s)
     )
-    if left and not late:
-        phase, reason, message, cause = "Running", "", f"{left[-1].name} is being stopped: the others have ended", ""
-    codes = [sight.container.exit_code for sight in shown if sight.container is not None]
+    if running_sidecars and not late:
+        phase, reason, message, cause = "Running", "", f"{running_sidecars[-1].name} is being stopped: the others have ended", ""
+    codes = [facts.container.exit_code for facts in current if facts.container is not None]
     status = InstanceStatus(
         phase=phase,
         reason=reason,
         message=(message or (refused if phase == "Running" else ""))[:REASON_MAX_CHARS],
-        restarts=sum(max(0, sight.history.count) for sight in sights),
+        restarts=sum(max(0, facts.history.count) for facts in all_facts),
         exit_code=next((code for code in codes if code), 0),
-        ready=phase == "Running" and not late and all(sight.running and sight.health.ready for sight in shown),
-        started_s=int(max((sight.container.started_s for sight in shown if sight.container and sight.running), default=0)),
+        ready=phase == "Running" and not late and all(facts.running and facts.health.ready for facts in current),
+        started_s=int(max((facts.container.started_s for facts in current if facts.container and facts.running), default=0)),
         observed_s=int(now_s),
     )
     return ExplainedStatus(status, cause)
@@ -135,13 +136,15 @@ def instance_status(
 
 def ending_status(plan: InstancePlan, actual: Collection[Container], seen: Observation, *, is_fenced: bool) -> InstanceStatus:
     """Returns the status of a Pod with ``once`` that is stopped for good. As in Kubernetes, the exit codes decide its phase."""
-    mains = [seen.histories[one.name] for one in plan.containers]
-    codes = [one.end.exit_code if one.has_ended else None for one in mains]
+    main_histories = [seen.histories[planned.name] for planned in plan.containers]
+    codes = [history.end.exit_code if history.has_ended else None for history in main_histories]
     status = partial(
-        InstanceStatus, restarts=sum(max(0, one.count) for one in seen.histories.values()), observed_s=int(seen.now_s)
+        InstanceStatus, restarts=sum(max(0, history.count) for history in seen.histories.values()), observed_s=int(seen.now_s)
     )
-    if running := [one.started_s for one in actual if one.state is ContainerState.RUNNING]:
-        return status(phase="Running" if any(one.started for one in mains) else "Creating", started_s=int(max(running)))
+    if running := [container.started_s for container in actual if container.state is ContainerState.RUNNING]:
+        return status(
+            phase="Running" if any(history.started for history in main_histories) else "Creating", started_s=int(max(running))
+        )
     if set(codes) == {0} and not is_fenced:
         return status(phase="Succeeded", reason=COMPLETED)
     reason = NODE_LOST if is_fenced else ERROR
@@ -170,7 +173,7 @@ def runtime_unavailable(before: InstanceStatus | None, now_s: float) -> Instance
 
 
 def waiting_for_coordinator(before: InstanceStatus | None, now_s: float) -> InstanceStatus:
-    """Returns the status of an Instance that does not run, because nothing is started on old knowledge."""
+    """Returns the status of an Instance that does not run, because the node starts nothing on outdated knowledge."""
     return InstanceStatus(
         phase="Pending",
         reason=WAITING_FOR_COORDINATOR,
@@ -190,7 +193,7 @@ def waiting_for_claim(now_s: float) -> InstanceStatus:
 def object_missing(now_s: float) -> InstanceStatus:
     """Returns the status of an Instance whose template names an object that was missing when it was sealed.
 
-    Another template comes once that is there.
+    The Instance gets a new template once that object exists.
     """
     return InstanceStatus(phase="Pending", reason=OBJECT_MISSING, message=PLAIN_WORDS[OBJECT_MISSING], observed_s=int(now_s))
 
@@ -206,12 +209,12 @@ def invalid_template(now_s: float) -> InstanceStatus:
 
 
 def evicted(message: str, now_s: float) -> InstanceStatus:
-    """Returns the status of an Instance that was ended for the disk's sake, and is not started again."""
+    """Returns the status of an Instance that was ended to free disk space, and is not started again."""
     return InstanceStatus(phase="Failed", reason=EVICTED, message=message[:REASON_MAX_CHARS], observed_s=int(now_s))
 
 
 def in_full(status: InstanceStatus, said: str) -> str:
-    """Returns the status message with what the runtime ``said``, cut to its end, where the cause is."""
+    """Returns the status message with what the runtime ``said``. If that is too long it keeps the end, where the cause is."""
     if not said:
         return status.message
     room = max(0, REASON_MAX_CHARS - len(status.message) - len(": "))
@@ -226,8 +229,8 @@ def same(one: InstanceStatus | None, other: InstanceStatus) -> bool:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Sight:
-    """All that is known of one container."""
+class _ContainerFacts:
+    """Holds all that is known of one container."""
 
     plan: InstancePlan
     planned: Planned
@@ -250,7 +253,7 @@ class _Sight:
 
     @property
     def end(self) -> str:
-        """How its last run ended, as a sentence without its point."""
+        """Says how the container's last run ended, as a sentence without its full stop."""
         code = self.container.exit_code if self.container is not None else None
         if self.health.failed is not None:
             return f"{self.name} was stopped because its {self.health.failed.words} failed"
@@ -263,71 +266,71 @@ class _Sight:
         return OUT_OF_MEMORY if is_killed else ""
 
 
-def _late(sights: list[_Sight]) -> _Summary:
-    """Its time is over: it has failed once nothing of it runs."""
-    allowed = f"its deadline is {sights[0].plan.deadline_s} s (activeDeadlineSeconds)"
-    if any(sight.running for sight in sights):
-        return _Summary("Running", DEADLINE_EXCEEDED, f"{allowed}, and is being stopped")
-    return _Summary("Failed", DEADLINE_EXCEEDED, f"{allowed}, and had not ended by then")
+def _late(all_facts: list[_ContainerFacts]) -> _Summary:
+    """Returns the summary of an Instance whose deadline has passed. It has failed once none of its containers runs."""
+    deadline = f"its deadline is {all_facts[0].plan.deadline_s} s (activeDeadlineSeconds)"
+    if any(facts.running for facts in all_facts):
+        return _Summary("Running", DEADLINE_EXCEEDED, f"{deadline}, and is being stopped")
+    return _Summary("Failed", DEADLINE_EXCEEDED, f"{deadline}, and had not ended by then")
 
 
-def _summary(sights: list[_Sight], ever_started: bool, pulling: Collection[str], now_s: float) -> _Summary:
-    waiting = [_waiting(sight, pulling, now_s) for sight in sights if not sight.over and not sight.running]
-    if begins := [sight for sight in sights if sight.running and not sight.health.begun and sight.health.failed is None]:
-        return _Summary("Creating", NOT_STARTED, f"{begins[0].name} runs; its postStart has not ended yet")
+def _summary(all_facts: list[_ContainerFacts], ever_started: bool, pulling: Collection[str], now_s: float) -> _Summary:
+    waiting = [_waiting(facts, pulling, now_s) for facts in all_facts if not facts.over and not facts.running]
+    if starting := [facts for facts in all_facts if facts.running and not facts.health.begun and facts.health.failed is None]:
+        return _Summary("Creating", NOT_STARTED, f"{starting[0].name} runs; its postStart has not ended yet")
     if waiting:
         return _Summary("Creating" if ever_started or waiting[0][0] in (CONTAINER_ERROR, EVICTED) else "Pending", *waiting[0])
-    if not all(sight.over for sight in sights):
-        return _running(sights)
-    for sight in sights:
-        if sight.container is None or sight.container.exit_code is None:
-            return _Summary("Failed", LOST, f"{sight.name} is gone and restartPolicy is {policy_of(sight.plan, sight.planned)}")
-        if sight.health.failed is None and sight.container.exit_code == 0:
+    if not all(facts.over for facts in all_facts):
+        return _running(all_facts)
+    for facts in all_facts:
+        if facts.container is None or facts.container.exit_code is None:
+            return _Summary("Failed", LOST, f"{facts.name} is gone and restartPolicy is {policy_of(facts.plan, facts.planned)}")
+        if facts.health.failed is None and facts.container.exit_code == 0:
             continue
-        if verdict_on(sight.plan, sight.planned, sight.container) is Says.FAIL:
+        if verdict_on(facts.plan, facts.planned, facts.container) is Says.FAIL:
             return _Summary(
-                "Failed", POD_FAILURE_POLICY, f"{sight.end}, which its podFailurePolicy treats as final", sight.cause_of_end
+                "Failed", POD_FAILURE_POLICY, f"{facts.end}, which its podFailurePolicy treats as final", facts.cause_of_end
             )
-        if sight.plan.restarts_max is not None:
+        if facts.plan.restarts_max is not None:
             return _Summary(
                 "Failed",
                 BACKOFF_LIMIT_EXCEEDED,
-                f"{sight.end}, and has reached its limit of restarts (backoffLimit)",
-                sight.cause_of_end,
+                f"{facts.end}, and has reached its limit of restarts (backoffLimit)",
+                facts.cause_of_end,
             )
         return _Summary(
-            "Failed", ERROR, f"{sight.end} and restartPolicy is {policy_of(sight.plan, sight.planned)}", sight.cause_of_end
+            "Failed", ERROR, f"{facts.end} and restartPolicy is {policy_of(facts.plan, facts.planned)}", facts.cause_of_end
         )
     return _Summary("Succeeded", COMPLETED, "")
 
 
-def _running(sights: list[_Sight]) -> _Summary:
-    """Every container that should run does."""
-    running = [sight for sight in sights if sight.running]
-    phase: Phase = "Creating" if all(sight.planned.init for sight in running) else "Running"
-    for sight in running:
-        if sight.planned.init and not sight.planned.sidecar:
-            return _Summary("Creating", INITIALIZING, f"{sight.name} runs; the others wait for it")
-    for sight in running:
-        if sight.health.failed is not None:
-            return _Summary(phase, UNHEALTHY, f"{sight.name} is being stopped: its {sight.health.failed.words} failed")
-        if not sight.health.started:
-            return _Summary(phase, NOT_STARTED, f"{sight.name} runs; its startup probe has not succeeded yet")
-        if not sight.health.ready:
-            return _Summary("Running", NOT_READY, f"{sight.name} runs; its readiness probe does not succeed")
+def _running(all_facts: list[_ContainerFacts]) -> _Summary:
+    """Returns the summary of an Instance in which every container runs that should."""
+    running = [facts for facts in all_facts if facts.running]
+    phase: Phase = "Creating" if all(facts.planned.init for facts in running) else "Running"
+    for facts in running:
+        if facts.planned.init and not facts.planned.sidecar:
+            return _Summary("Creating", INITIALIZING, f"{facts.name} runs; the others wait for it")
+    for facts in running:
+        if facts.health.failed is not None:
+            return _Summary(phase, UNHEALTHY, f"{facts.name} is being stopped: its {facts.health.failed.words} failed")
+        if not facts.health.started:
+            return _Summary(phase, NOT_STARTED, f"{facts.name} runs; its startup probe has not succeeded yet")
+        if not facts.health.ready:
+            return _Summary("Running", NOT_READY, f"{facts.name} runs; its readiness probe does not succeed")
     return _Summary("Running", "", "")
 
 
-def _waiting(sight: _Sight, pulling: Collection[str], now_s: float) -> tuple[str, str, str]:
+def _waiting(facts: _ContainerFacts, pulling: Collection[str], now_s: float) -> tuple[str, str, str]:
     """Returns the reason, the message and the cause for which a container that should run does not."""
-    container, history, image = sight.container, sight.history, sight.planned.spec.image
-    if sight.trouble is not None:
-        return sight.trouble.reason, sight.trouble.message, sight.trouble.said
+    container, history, image = facts.container, facts.history, facts.planned.spec.image
+    if facts.trouble is not None:
+        return facts.trouble.reason, facts.trouble.message, facts.trouble.said
     if image in pulling:
         return PULLING, f"image {image} is being fetched", ""
     if history.started and (container is None or container.state is not ContainerState.CREATED):
         ended_s = container.finished_s if container is not None else 0.0
         if due_s(history, ended_s=ended_s, now_s=now_s) > now_s:
-            return CRASH_LOOP, f"{sight.end}; each restart waits longer", sight.cause_of_end
-        return RESTARTING, f"{sight.end} and is being restarted", sight.cause_of_end
-    return CONTAINER_CREATING, f"{sight.name} is being created", ""
+            return CRASH_LOOP, f"{facts.end}; each restart waits longer", facts.cause_of_end
+        return RESTARTING, f"{facts.end} and is being restarted", facts.cause_of_end
+    return CONTAINER_CREATING, f"{facts.name} is being created", ""

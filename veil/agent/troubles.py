@@ -1,4 +1,4 @@
-"""Remembers what went wrong with which container, until it goes right."""
+"""Remembers why the last attempt for each container failed, until an attempt succeeds."""
 
 import errno
 import logging
@@ -35,20 +35,22 @@ class Troubles:
     def failed(self, key: ReplicaKey, container: str, error: VeilError | OSError, *, disk_full: bool = False) -> None:
         """Notes one more failed attempt (``disk_full``: on a full disk, whatever the error says).
 
-        The runtime's words are for the log and for the owner; the status has words of its own.
+        The runtime's own message goes to the log and to the owner. The status gets a message that Veil writes.
         """
         if isinstance(error, VeilError):
-            reason, words = error.reason, error.message
+            reason, detail = error.reason, error.message
         else:
-            reason, words = type(error).__name__, error.strerror or str(error)
-        log.warning("%s: container %s: %s: %s", key.text, container, reason, words)
-        image = isinstance(error, ImageUnavailable)
-        message = f"the image of container {container} is missing" if image else f"container {container} cannot be run: {reason}"
+            reason, detail = type(error).__name__, error.strerror or str(error)
+        log.warning("%s: container %s: %s: %s", key.text, container, reason, detail)
+        lacks_image = isinstance(error, ImageUnavailable)
+        message = (
+            f"the image of container {container} is missing" if lacks_image else f"container {container} cannot be run: {reason}"
+        )
         before = self._by_key.get(key, {}).get(container)
-        shown = IMAGE_PULL if image else CONTAINER_ERROR
+        status_reason = IMAGE_PULL if lacks_image else CONTAINER_ERROR
         if disk_full or _disk_is_full(error):
-            shown, message, words = DISK_PRESSURE, f"container {container} waits: the node's disk is full", ""
-        self.set(key, container, again(before, reason=shown, message=message, now_s=self._clock.now_s(), said=words))
+            status_reason, message, detail = DISK_PRESSURE, f"container {container} waits: the node's disk is full", ""
+        self.set(key, container, again(before, reason=status_reason, message=message, now_s=self._clock.now_s(), said=detail))
 
     def refused(self, key: ReplicaKey, container: str, reason: str, error: VeilError) -> None:
         """Notes that the node lacks something that the container asks for, and may have it soon."""

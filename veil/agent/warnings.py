@@ -1,4 +1,4 @@
-"""Tells the node's operator which Instances go on with something that they would not be given now."""
+"""Tells the node's operator which Instances still run with something that the node would not give them now."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -15,7 +15,7 @@ from veil.types import ReplicaKey
 
 
 class InstanceWarnings:
-    """Names the Instances of one agent that its operator has to know of. Each goes on until it is restarted."""
+    """Names the Instances of one agent that its operator has to know of. Each keeps running until it is restarted."""
 
     def __init__(
         self,
@@ -47,13 +47,13 @@ class InstanceWarnings:
 
     def others_images(self) -> dict[ImageReference, list[str]]:
         """Returns the images that other operators' Instances fetched without a login of their own, with their names."""
-        found: dict[ImageReference, list[str]] = {}
+        users: dict[ImageReference, list[str]] = {}
         for key, plan in self.plans().items():
             references = {parse_reference(planned.spec.image) for planned in plan.everything} if not plan.own else set()
-            for one in references:
-                if has_registry(one) and not one.scope and usable(plan.logins.find(one.registry, one.repository)) is None:
-                    found.setdefault(one, []).append(self._assignments.name(key))
-        return found
+            for image in references:
+                if has_registry(image) and not image.scope and usable(plan.logins.find(image.registry, image.repository)) is None:
+                    users.setdefault(image, []).append(self._assignments.name(key))
+        return users
 
     def not_apart(self) -> list[str]:
         """Returns the Instances that share a bridge with others."""
@@ -78,7 +78,7 @@ class InstanceWarnings:
         return {key: plan for key, plan in self._plans.made().items() if self._assignments.goes_on(key)}
 
     def claims(self) -> set[Path]:
-        """Returns the directories with data that Instances here have, whatever has become of what names them."""
+        """Returns the directories of the claims that Instances here use, even if the claims' objects have changed or are gone."""
         volumes = [volume for plan in self._plans.made().values() for volume in plan.volumes]
         return {volume.source for volume in volumes if volume.kind is VolumeKind.CLAIM}
 

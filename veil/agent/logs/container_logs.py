@@ -3,8 +3,8 @@
 The runtime appends each stream to its own plain file, without timestamps and without anything of ours in between, so logs go on
 while the node is away; the times are noted beside it (:mod:`veil.agent.logs.index`). A file that has grown is copied and cut (its
 writer holds it open with O_APPEND and goes on at the start); what is written in the moment between copy and cut is lost, as with
-logrotate's ``copytruncate``. When a container is started again, what its last run said is put aside and
-kept until the next time.
+logrotate's ``copytruncate``. When a container is started again, the output of its last run is put aside and kept until the next
+restart.
 """
 
 import asyncio
@@ -29,16 +29,15 @@ STREAMS = ("stdout", "stderr")
 LOG_MAX_BYTES = 10 * 1024 * 1024
 
 KEPT_MAX_BYTES = 2 * LOG_MAX_BYTES
-"""How much is kept of a file that is put aside: a program can write some hundred MB between two looks, of which the last
-count."""
+"""How much of a rotated or put-aside file is kept: its end. A program can write some hundred MB between two looks."""
 
 LINE_MAX_BYTES = 64 * 1024
-"""What is kept of such a file begins with a line, unless lines are longer."""
+"""The kept end of such a file begins at the start of a line, unless a line is longer than this."""
 
 CHUNK_BYTES = 1 << 20
 
 POLL_S = 0.05
-"""How often a follower looks."""
+"""How often a reader that follows a log checks for more."""
 
 
 class Logs:
@@ -68,14 +67,14 @@ class Logs:
             link(words, last_words_in / words.name)
         last_words.prepare(words)
         for stream in STREAMS:
-            self._know(self.paths.stream(instance, container, stream))
+            self._index_of(self.paths.stream(instance, container, stream))
 
     def put_aside(self, instance: str, container: str) -> None:
         """Makes a container's output what ``previous`` reads, before it is started again. A follower reads it to its end."""
         last_words.put_aside(self.paths.last_words(instance, container))
         for path in (self.paths.stream(instance, container, stream) for stream in STREAMS):
             with self._lock(path):
-                index = self._know(path)
+                index = self._index_of(path)
                 index.observe(self._clock.now_s())
                 if index.end > KEPT_MAX_BYTES:
                     rotate(path, self._clock.now_s())
@@ -85,15 +84,15 @@ class Logs:
                 self._indexes[path] = LogIndex(path)
 
     def remove(self, instance: str) -> None:
-        """Forget everything an Instance's containers said."""
+        """Removes the logs of an Instance's containers. The files of a spared Instance stay, but are not tended from then on."""
         home = self.paths.instance(instance)
-        below = f"{home}/"
-        paths = [path for path in self._indexes.copy() if str(path).startswith(below)]
+        prefix = f"{home}/"
+        paths = [path for path in self._indexes.copy() if str(path).startswith(prefix)]
         for path in paths if instance in self.spared else ():
             self._observe(path, self._clock.now_s())
         for container in self.containers(instance) if instance in self.spared else ():
             last_words.keep(self.paths.last_words(instance, container))
-        for path in paths:  # first, so that only a rotation that has begun is waited for
+        for path in paths:  # first, so that it waits only for a rotation that has already begun
             del self._indexes[path]
         for path in paths:
             with self._lock(path):
@@ -106,14 +105,14 @@ class Logs:
         return {path.name for path in self.paths.root.iterdir()} - self.spared if self.paths.root.is_dir() else set()
 
     def adopt(self) -> None:
-        """Know the files that an agent before this one left. Blocks."""
+        """Registers the log files that an earlier agent has left. Blocks."""
         for stream in STREAMS:
             for path in self.paths.root.glob(f"*/*/{stream}.log"):
                 if path.parent.parent.name not in self.spared:
-                    self._know(path)
+                    self._index_of(path)
 
     def observe(self, now_s: float) -> None:
-        """Note what has come in all files. Blocks for some microseconds each."""
+        """Notes in each file's index what has arrived. Blocks for some microseconds a file."""
         for path in self._indexes.copy():
             self._observe(path, now_s)
 
@@ -142,15 +141,15 @@ class Logs:
         return names[0]
 
     def tend(self, now_s: float) -> int:
-        """Note what has come, and copy and cut every file that is over LOG_MAX_BYTES; returns how many.
+        """Notes what has arrived, and rotates every file that is over LOG_MAX_BYTES. Returns how many it has rotated.
 
-        Blocks: not for the event loop.
+        It blocks, so it must not run in the event loop.
         """
         self.observe(now_s)
         return sum(self._rotate(path, index, now_s) for path, index in self._indexes.copy().items() if index.end > LOG_MAX_BYTES)
 
     def _rotate(self, path: Path, index: LogIndex, now_s: float) -> bool:
-        """False if the file was removed or put aside meanwhile."""
+        """Rotates a file. Returns False if it was removed or put aside meanwhile."""
         with self._lock(path):
             if self._indexes.get(path) is not index:
                 return False
@@ -159,7 +158,7 @@ class Logs:
             self._rotations[path] += 1
             return True
 
-    def _know(self, path: Path) -> LogIndex:
+    def _index_of(self, path: Path) -> LogIndex:
         return self._indexes.get(path) or self._indexes.setdefault(path, LogIndex(path))
 
     async def read(
@@ -169,7 +168,7 @@ class Logs:
 
         With ``follow`` it goes on with what the container writes next, also after a restart.
 
-        The options name the container. Following ends once ``alive`` says no and everything is read. Raises NotFound when
+        The options name the container. Following ends once ``alive`` returns False and everything is read. Raises NotFound when
         ``previous`` is asked for and there was no run before.
         """
         paths = [self.paths.stream(instance, options.container, stream) for stream in STREAMS]
@@ -181,15 +180,15 @@ class Logs:
         try:
             await asyncio.to_thread(self._begin, paths, files, options, self._clock.now_s())
             while True:
-                over = options.previous or not options.follow or not alive()
-                moved = False
+                is_last_pass = options.previous or not options.follow or not alive()
+                has_read = False
                 for file in files:
-                    while chunk := await asyncio.to_thread(file.take, whole_lines=not over, now_s=self._clock.now_s()):
-                        moved = True
+                    while chunk := await asyncio.to_thread(file.take, whole_lines=not is_last_pass, now_s=self._clock.now_s()):
+                        has_read = True
                         yield chunk
-                if over:
+                if is_last_pass:
                     return
-                if not moved:
+                if not has_read:
                     await asyncio.sleep(POLL_S)
         finally:
             for file in files:
@@ -213,7 +212,7 @@ def _move(log: Path, to: Path) -> None:
 
 
 def _copy(log: Path, to: Path) -> None:
-    """Copies a log, or the last lines of one that is far too large at the same offsets: the hole before them takes no disk."""
+    """Copies a log. Of a far too large one it copies the last lines, at the same offsets: the hole before them takes no disk."""
     with log.open("rb") as source, to.open("wb") as target:
         if (begin := os.fstat(source.fileno()).st_size - KEPT_MAX_BYTES) > 0:
             source.seek(begin)
@@ -226,9 +225,9 @@ def _copy(log: Path, to: Path) -> None:
 
 
 def rotate(path: Path, now_s: float) -> None:
-    """Moves ``log`` → ``log.1`` → … , drops the oldest, and cuts the file that the container writes to to nothing.
+    """Moves ``log`` → ``log.1`` → … , drops the oldest, and empties the file that the container writes to.
 
-    Its index is left to its writer; what comes between its last look and the copy arrived at ``now_s``.
+    The caller empties that file's index. What was written between the last look and the copy counts as arrived at ``now_s``.
     """
     for number in range(LOG_FILES_MAX - 1, 1, -1):
         _move(rotated(path, number - 1), rotated(path, number))

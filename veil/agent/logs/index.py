@@ -20,7 +20,7 @@ SUFFIX = ".times"
 
 
 class Arrival(NamedTuple):
-    """Everything before ``end`` that no earlier Arrival has was there at ``time_s``."""
+    """Says that the log had reached the offset ``end`` at ``time_s``."""
 
     end: int
     time_s: float
@@ -41,7 +41,7 @@ class LogIndex:
         """How far the log went when it was last looked at."""
 
     def observe(self, now_s: float) -> None:
-        """Note what has come. A file that became shorter was cut, and begins anew. No file is as good as an empty one."""
+        """Notes what has arrived. A file that became shorter was cut, so its index restarts. A missing file counts as empty."""
         try:
             size = os.stat(self._log).st_size
         except FileNotFoundError:
@@ -80,7 +80,7 @@ def arrived_s(arrivals: list[Arrival], offset: int, otherwise_s: float) -> float
 def offset_since(arrivals: list[Arrival], oldest_s: float, otherwise: int) -> int:
     """Returns where the first part begins that arrived at ``oldest_s`` or later; ``otherwise`` when there is none.
 
-    The clock may have been set back in between: the first such one counts, so that nothing new is left out.
+    The clock may have been set back in between: the first such part counts, so that nothing new is left out.
     """
     before = 0
     for arrival in arrivals:

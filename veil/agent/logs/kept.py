@@ -12,7 +12,7 @@ class KeptLog(NamedTuple):
 
     containers: tuple[str, ...] = ()
     datasets: tuple[str, ...] = ()
-    """Their rules hold for as long as the log is kept."""
+    """The rules of these datasets apply for as long as the log is kept."""
 
 
 class KeptLogs:

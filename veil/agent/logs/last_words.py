@@ -10,7 +10,7 @@ from veil.durable import replace_file, replacing
 from veil.wire.peers.containers import LAST_WORDS_MAX_BYTES
 
 QUOTED_MAX_BYTES, QUOTED_MAX_LINES = 2048, 80
-"""How much of a log stands for a missing message, as in Kubernetes."""
+"""How much of a log is quoted in place of a missing termination message, as in Kubernetes."""
 
 
 def prepare(path: Path) -> None:
@@ -20,7 +20,7 @@ def prepare(path: Path) -> None:
 
 
 def put_aside(path: Path) -> None:
-    """Keeps the last run's words, and empties the file. It stays the same file, because it may be mounted already."""
+    """Keeps the last run's message, and empties the file. It stays the same file, because it may be mounted already."""
     if words := read(path):
         replace_file(previous_of(path), words)
         os.truncate(path, 0)
@@ -29,7 +29,7 @@ def put_aside(path: Path) -> None:
 
 
 def keep(path: Path) -> None:
-    """Replaces a link to the guests' file system by the words themselves, which then outlive the Instance's folder there."""
+    """Replaces a link to the guests' file system by the message itself, which then outlives the Instance's folder there."""
     if path.is_symlink():
         with suppress(OSError), replacing(path) as file:  # a full disk must not keep the Instance from ending
             file.write(read(path))

@@ -14,8 +14,9 @@ BACKWARD_BYTES = 64 * 1024
 
 
 class LogReader:
-    """Reads ``path`` from its oldest predecessor on, through rotation, which copies and cuts the file, and through restarts,
-    which put another in its place.
+    """Reads ``path``, beginning with its oldest predecessor.
+
+    It reads on through rotation, which copies and cuts the file, and through restarts, which put another file in its place.
 
     ``rotations`` counts how often the file was cut so far; nothing is rotated or put aside while ``lock`` is held.
     """
@@ -38,7 +39,7 @@ class LogReader:
         self._in_line = False
 
     def seek(self, tail_lines: int | None, oldest_s: float | None) -> None:
-        """Go to where reading begins. A file that is not there yet is read from its beginning."""
+        """Moves to where reading begins. A file that does not exist yet is read from its beginning."""
         with self._lock:
             self._seen_rotations = self._rotations()
             if not self._path.exists():
@@ -79,20 +80,20 @@ class LogReader:
         self._parts = []
 
     def _keep_up(self) -> None:
-        """What was rotated away since the last time is read from where it is now."""
+        """Catches up with the rotations since the last call, so that what was rotated away is read from its new file."""
         with self._lock:
-            behind = self._rotations() - self._seen_rotations
-            self._seen_rotations += behind
+            missed = self._rotations() - self._seen_rotations
+            self._seen_rotations += missed
             if not self._parts:
                 if self._path.exists():
                     self._parts = [_Part(self._path)]
                 return
-            if behind:
+            if missed:
                 cut = self._parts.pop()
                 cut.file.close()
-                for number in range(min(behind, LOG_FILES_MAX - 1), 0, -1):
+                for number in range(min(missed, LOG_FILES_MAX - 1), 0, -1):
                     if (path := rotated(self._path, number)).exists():
-                        self._parts.append(_Part(path, cut.offset if number == behind else 0))
+                        self._parts.append(_Part(path, cut.offset if number == missed else 0))
                 self._parts.append(_Part(self._path))
 
     def _replaced(self) -> bool:
@@ -115,12 +116,12 @@ class LogReader:
 
 
 class _Part:
-    """One file of a log, how far it was read, and when what is in it arrived."""
+    """Holds one file of a log, how far it was read, and when its contents arrived."""
 
     def __init__(self, path: Path, offset: int = 0) -> None:
         self.file = path.open("rb")
         self.start = self._start()
-        """Where what is kept of it begins."""
+        """The offset at which the kept contents begin."""
         self.offset = max(offset, self.start)
         self.arrivals = load(path)
 
@@ -149,7 +150,7 @@ class _Part:
         return chunk
 
     def after_line(self, offset: int) -> int | None:
-        """Where the first line that begins after ``offset`` begins; None when none does."""
+        """Returns the start of the first line that begins after ``offset``; None if there is none."""
         while True:
             block = self.read(offset, CHUNK_BYTES)
             newline = block.find(b"\n")
@@ -165,7 +166,10 @@ class _Part:
 
 
 def _since(parts: Sequence[_Part], oldest_s: float) -> tuple[int, int]:
-    """Part and offset of the first line that arrived then or later: what arrived may begin inside a line that began before."""
+    """Returns the part and offset of the first line that arrived at ``oldest_s`` or later.
+
+    An arrival may begin inside an earlier line, which is skipped.
+    """
     for number, part in enumerate(parts):
         size = part.size
         offset = offset_since(part.arrivals, oldest_s, size)
@@ -183,7 +187,7 @@ def _since(parts: Sequence[_Part], oldest_s: float) -> tuple[int, int]:
 
 
 def _tail(parts: Sequence[_Part], lines: int) -> tuple[int, int]:
-    """Part and offset where the last ``lines`` lines begin; a last line without newline counts."""
+    """Returns the part and offset at which the last ``lines`` lines begin. A last line without a newline counts."""
     if lines <= 0:
         return len(parts) - 1, parts[-1].size
     newlines, at_the_end = 0, True
@@ -211,5 +215,5 @@ def _lines(chunk: bytes) -> Iterator[bytes]:
 
 
 def _stamp(time_s: float) -> bytes:
-    """RFC 3339 in UTC, as kubectl prints it."""
+    """Returns the time as RFC 3339 in UTC, as kubectl prints it."""
     return datetime.fromtimestamp(time_s, UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ ").encode()

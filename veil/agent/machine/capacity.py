@@ -28,10 +28,10 @@ class CapacityLimits:
     share: float = 1.0
     """The node's part of the machine, where several nodes are on one."""
     most: Figures = NOTHING
-    """What the node has at the most, whatever its share; a figure of 0 says nothing."""
+    """The most that the node has, whatever its share. A figure of 0 sets no limit."""
     reserve: Figures = SYSTEM_RESERVE
     instances_max: int = 0
-    """How many promises there may be at a time, with those whose Instance still ends; 0 for any number."""
+    """How many promises there may be at a time, including those whose Instance is still ending; 0 for any number."""
 
 
 WHOLE_MACHINE = CapacityLimits()
@@ -40,8 +40,8 @@ WHOLE_MACHINE = CapacityLimits()
 class MeasuredCapacity(PromisedCapacity):
     """Keeps this node's capacity, within ``limits``, and what is promised to whom.
 
-    ``path`` lies on the disk that containers use. ``measure`` gives what the machine has now. ``closed``: offer nothing.
-    ``disk_taken``: the bytes of the whole disk that are in use and not promised.
+    ``path`` lies on the disk that containers use. ``measure`` returns what the machine has now. The node offers nothing while
+    ``closed`` returns True. ``disk_taken`` returns the bytes of the whole disk that are in use and not promised.
     """
 
     def __init__(
@@ -74,7 +74,7 @@ class MeasuredCapacity(PromisedCapacity):
         return part_of(self._measure(self._path), self._share, self._most)
 
     def free(self) -> Figures:
-        """Returns what one more may have: total − reserve − promised − other use, at least 0; nothing while closed."""
+        """Returns what a new Instance may have: total − reserve − promised − other use, at least 0; nothing while closed."""
         self._expire()
         if self.closed:
             return NOTHING
@@ -84,16 +84,16 @@ class MeasuredCapacity(PromisedCapacity):
         others = replace(NOTHING, disk_bytes=int(self._disk_taken() * self._share))
 
         def left(name: str) -> int:
-            """What others have on the disk is not of this node's part, but of what there is for it."""
-            there = getattr(part_of(whole, self._share), name) - getattr(others, name)
-            given = min(there, getattr(self._most, name) or there)
-            return max(0, int(given - sum(getattr(figures, name) for figures in taken)))
+            """Returns what is left of one figure. Others' disk use is taken from the node's share before ``most`` applies."""
+            available = getattr(part_of(whole, self._share), name) - getattr(others, name)
+            capped = min(available, getattr(self._most, name) or available)
+            return max(0, int(capped - sum(getattr(figures, name) for figures in taken)))
 
         return _map(left)
 
 
 def part_of(machine: Figures, share: float, most: Figures = NOTHING) -> Figures:
-    """Returns ``share`` of the machine, and no more than ``most``, of which a figure of 0 says nothing. Pure."""
+    """Returns ``share`` of the machine, and no more than ``most``, in which a figure of 0 sets no limit. Pure."""
     return _map(lambda name: min(int(getattr(machine, name) * share), getattr(most, name) or getattr(machine, name)))
 
 

@@ -24,7 +24,7 @@ _Number = Annotated[int, Meta(ge=0, lt=1 << 32)]
 
 
 class _Part(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
-    """An unknown field may be one without which the device does not work, so the specification refuses it."""
+    """Refuses unknown fields, as the specification does: the device may not work without one of them."""
 
 
 class NodeEdit(_Part, frozen=True):
@@ -173,8 +173,8 @@ def _load(text: str) -> Any:
 def _normalised(value: Any, field: str = "") -> Any:
     """Returns ``value`` with the specification's spelling of fields, without nulls, and with numbers where it has them."""
     if isinstance(value, dict) and field != "annotations":
-        named = {_SPELLINGS.get(str(name).lower(), str(name)): below for name, below in value.items() if below is not None}
-        return {name: _normalised(below, name) for name, below in named.items()}
+        named = {_SPELLINGS.get(str(name).lower(), str(name)): child for name, child in value.items() if child is not None}
+        return {name: _normalised(child, name) for name, child in named.items()}
     if isinstance(value, list):
         return [_normalised(item, field) for item in value]
     if field in _NUMBERS and isinstance(value, str) and re.fullmatch(r"0o?[0-7]+|0x[0-9a-fA-F]+|0|[1-9][0-9]*", value):

@@ -1,4 +1,4 @@
-"""Decides what Instances may have of the machine's own: its network or some of its ports, its processes, their shared memory.
+"""Decides what Instances may share with the machine: its network or some of its ports, its processes, their shared memory.
 
 A node's operator gives them to all namespaces by its settings, or to none. An Instance of a namespace that is the operator's
 own needs no permission. What is given is a label of the node, so that workloads that need it can select it.
@@ -15,7 +15,7 @@ from veil.wire.offers import IPC_LABEL, NETWORK_LABEL, PID_LABEL, PORTS_LABEL
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Consent:
-    """What this node gives to everybody; ``ports`` for TCP and UDP alike."""
+    """Says what this node allows all namespaces. ``ports`` holds for TCP and UDP alike."""
 
     network: bool = False
     pid: bool = False
@@ -41,13 +41,13 @@ class Consent:
 
     def check_processes(self, plan: InstancePlan) -> None:
         """Raises Forbidden if the Instance wants the machine's processes or shared memory and may not have them here."""
-        for wanted, given, whose, label, setting in (
+        for wanted, given, what, label, setting in (
             (plan.host_pid, self.pid, "its processes", PID_LABEL, "VEIL_HOST_PID"),
             (plan.host_ipc, self.ipc, "its processes' shared memory", IPC_LABEL, "VEIL_HOST_IPC"),
         ):
             if wanted and not given and not plan.own:
                 raise Forbidden(
-                    f"this node shares {whose} only with its operator's namespaces",
+                    f"this node shares {what} only with its operator's namespaces",
                     hint=f"select a node that allows it with the label {label}, or ask the operator to set {setting}",
                 )
 
@@ -56,7 +56,7 @@ class Consent:
         return self._passes(self.check, plan)
 
     def shows_processes(self, plan: InstancePlan) -> bool:
-        """True if the Instance may have what it wants of what else runs here."""
+        """True if the Instance may have what it wants of the machine's processes and shared memory."""
         return self._passes(self.check_processes, plan)
 
     def _passes(self, check: Callable[[InstancePlan], None], plan: InstancePlan) -> bool:
@@ -67,7 +67,7 @@ class Consent:
         return True
 
     def _refused(self, ports: Iterable[PortMapping]) -> int:
-        """The first one that is not given, or 0."""
+        """Returns the first host port that is not allowed, or 0."""
         return next((port.host_port for port in ports if not self.gives(port.host_port)), 0)
 
     def gives(self, port: int) -> bool:

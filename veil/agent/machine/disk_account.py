@@ -1,4 +1,4 @@
-"""Keeps the account of a share's disk from what guests hold, on their file system or not. The owner's files are no input."""
+"""Accounts for the disk of a share: what guests hold, on their file system or not. The owner's files do not count."""
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
@@ -13,21 +13,24 @@ from veil.runtime.ports import DiskSpace
 from veil.types import Clock, ObjectId
 
 AFTER_NOTICE_S = 120.0
-"""How long after the notice for a smaller share its disk counts for evictions: the notice may have come that much later."""
+"""How long the former size still counts for evictions after the notice period of a smaller share.
+
+The notice may have been given that much later.
+"""
 
 
 class GuestDiskUse(NamedTuple):
     """What the node's capacity has to know of the guests' disk."""
 
     unpromised_bytes: int
-    """What is in use beyond the promises to running guests: kept claims, guests without a request, the file system's own."""
+    """How much is used beyond the promises to running guests: kept claims, guests without a request, the file system itself."""
     kept_bytes: Mapping[ObjectId, int]
-    """The part of that in unused claims, by what they were made for."""
+    """The part of ``unpromised_bytes`` that lies in unused claims, by the object that they were made for."""
     is_short: bool
     is_closed: bool
-    """True while it is not available."""
+    """True while the guests' file system is not available."""
     file_bytes: int
-    """What its file takes of the host's disk."""
+    """How much of the host's disk the file of the guests' file system takes."""
 
 
 class DiskAccount:
@@ -54,7 +57,7 @@ class DiskAccount:
         return max(self._lent_s)
 
     def note(self, parts: Sequence[DiskPart], idle: Sequence[IdleClaim]) -> None:
-        """Takes the parts of running guests, and the claims that none of them uses."""
+        """Records the disk parts of running guests, and the claims that none of them uses."""
         self._kept_bytes = Counter()
         for claim in idle:
             if claim.owner is not None:

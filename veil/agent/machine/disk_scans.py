@@ -1,6 +1,6 @@
 """Measures what Instances hold of the disk, one after the other and only while a client asks.
 
-It may take long to walk through a volume. So an answer has what is known after a moment, and the next one the rest.
+Walking through a volume may take long. So an answer has the figures that are known after WAIT_S, and a later answer has the rest.
 """
 
 import asyncio
@@ -26,7 +26,7 @@ class _Scan(NamedTuple):
 class DiskScans:
     """Scans Instances' disks on request.
 
-    ``look`` returns the bytes of one that is here, and raises VeilError or OSError for others.
+    ``look`` returns the bytes of an Instance that is here, and raises VeilError or OSError for others.
     """
 
     def __init__(self, look: Callable[[ReplicaKey], Awaitable[int]], clock: Clock) -> None:
@@ -39,7 +39,7 @@ class DiskScans:
     async def held(self, keys: Collection[ReplicaKey]) -> dict[ReplicaKey, int]:
         """Returns the bytes that each Instance holds. One that has ended, or was not scanned yet, is left out."""
         now_s = self._clock.monotonic_s()
-        self._scans = {key: look for key, look in self._scans.items() if now_s - look.at_s < FORGOTTEN_S}
+        self._scans = {key: scan for key, scan in self._scans.items() if now_s - scan.at_s < FORGOTTEN_S}
         self._due |= {key for key in keys if key not in self._scans or now_s - self._scans[key].at_s >= LOOK_EVERY_S}
         if self._due and (self._scanning is None or self._scanning.done()):
             self._scanning = asyncio.create_task(self._scan_all(), name="disk use of instances")

@@ -1,7 +1,8 @@
 """Measures how much of the node's disk an Instance holds, and decides whether that is more than it may.
 
-What a container holds is what it wrote to its own root and its log files, those of runs before among them; a volume holds what
-is in it. The rules are the kubelet's. Figures stay in this process: what is said of an excess names who, not how much.
+A container holds what it wrote to its own root, and its log files, including those of earlier runs. A volume holds what is in it.
+The rules are the kubelet's. Figures stay in this process: the message about an excess names the container or volume, but no
+amount.
 """
 
 import asyncio
@@ -20,7 +21,7 @@ from veil.runtime.ports import Runtime
 from veil.types import ReplicaKey
 
 EVICTED_MIN_BYTES = 16 << 20
-"""An Instance is evicted for the disk's sake only if it holds this much over its request: else nothing would be gained."""
+"""An Instance is evicted to free disk only if it holds this much over its request. Otherwise nothing would be gained."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -35,7 +36,7 @@ class Held:
     lent_bytes: int | None = None
     """The part of ``disk_bytes`` that lies on the guests' file system; None if the Instance writes on the host's disk."""
     lent_claims: frozenset[str] = frozenset()
-    """The claims that lie there."""
+    """The claims that lie on the guests' file system."""
 
     @property
     def disk_bytes(self) -> int:
@@ -48,7 +49,7 @@ def is_limited(plan: InstancePlan) -> bool:
 
 
 class DiskPart(NamedTuple):
-    """What a claim, or all else of an Instance, holds and was promised. ``is_lent``: it lies on the guests' file system."""
+    """Says what a claim, or the rest of an Instance, holds and was promised. ``is_lent``: it lies on the guests' file system."""
 
     held_bytes: int
     promised_bytes: int
@@ -92,9 +93,9 @@ def excess(plan: InstancePlan, held: Held) -> str:
 def most_over(held: Iterable[tuple[ReplicaKey, InstancePlan, Held]], images: Mapping[ReplicaKey, int]) -> ReplicaKey | None:
     """Returns the Instance that holds most over its request, with its images, if that is enough to matter.
 
-    One that names no figure has requested nothing. Pure.
+    An Instance that names no figure has requested nothing. Pure.
     """
-    over = {key: one.disk_bytes + images.get(key, 0) - requested_bytes(plan) for key, plan, one in held}
+    over = {key: use.disk_bytes + images.get(key, 0) - requested_bytes(plan) for key, plan, use in held}
     worst = max(over, key=lambda key: (over[key], key), default=None)
     return worst if worst is not None and over[worst] >= EVICTED_MIN_BYTES else None
 

@@ -1,8 +1,8 @@
-"""Instances that hold more of the disk than they may, or most of what the machine runs out of, are ended and their disk freed.
+"""Finds the Instances to evict: those that hold more disk than they may, or the most of what the machine runs out of.
 
-This finds them, one look after the other, and remembers them until the agent has ended them. An Instance that is to be started
-again begins anew after a pause, init containers and empty volumes included; one that is not is marked in a file, so that no
-later agent takes it for one that has not run yet.
+This module checks periodically, and remembers such Instances until the agent has ended them and freed their disk. An Instance
+that may run again restarts after a pause, with its init containers and with empty volumes. Any other is marked in a file, so that
+no later agent takes it for one that has not run yet.
 
 On a node with a share, guests are judged apart, by their own limits and the share. The machine's pressure ends only the owner's.
 """
@@ -49,7 +49,7 @@ EVICTED_MIN_PIDS = 64
 
 
 class Eviction(NamedTuple):
-    """Why an Instance is evicted. ``for_the_node``: it did nothing that it may not, but the node runs out of something."""
+    """Says why an Instance is evicted. ``for_the_node``: it kept to its limits, but the node runs out of something."""
 
     message: str
     for_the_node: bool
@@ -92,7 +92,7 @@ class Evictions:
         """What Instances held of the host's disk that was promised to them, when it was last looked at."""
 
     async def run(self) -> None:
-        """Look again and again; never ends by itself."""
+        """Looks for Instances to evict every PERIOD_S, until it is cancelled."""
         while True:
             await asyncio.sleep(PERIOD_S)
             try:
@@ -107,32 +107,32 @@ class Evictions:
         parts = await self._look_at_guests() + await self._look_at_disk()
         self.within_requests_bytes = sum(part.within_bytes for part in parts if not part.is_lent)
         scarce = pressures(read_machine(await self._runtime.disk())) - {Pressure.DISK}
-        for short in sorted(scarce):
+        for pressure in sorted(scarce):
             plans = self._present(in_share=False)
-            if self._none_is_leaving(plans) and (found := await _heaviest(self._runtime, plans, short)) is not None:
-                worst, why = found
-                self._evict(worst, Eviction(why, for_the_node=True))
+            if self._none_is_leaving(plans) and (heaviest := await _heaviest(self._runtime, plans, pressure)) is not None:
+                worst, message = heaviest
+                self._evict(worst, Eviction(message, for_the_node=True))
 
     def _present(self, *, in_share: bool) -> dict[ReplicaKey, InstancePlan]:
-        """Returns the guests of the node's share, or all other Instances, but for those that rest."""
+        """Returns the guests of the node's share, or all other Instances. It leaves out those that wait after an eviction."""
         has_share = self._volumes.guests.lent_bytes() is not None
         return {
             key: plan for key, plan in self._plans().items() if (has_share and not plan.own) == in_share and not self.rests(key)
         }
 
     async def _look_at_disk(self) -> list[DiskPart]:
-        short = is_short(await self._runtime.disk())
-        if short:
+        disk_is_short = is_short(await self._runtime.disk())
+        if disk_is_short:
             await self._images.collect()
-            short = is_short(await self._runtime.disk())
+            disk_is_short = is_short(await self._runtime.disk())
         plans = self._present(in_share=False)
-        seen = await self._hold_to_limits({key: plan for key, plan in plans.items() if short or is_limited(plan)})
-        if short and self._none_is_leaving(plans):
+        measured = await self._enforce_limits({key: plan for key, plan in plans.items() if disk_is_short or is_limited(plan)})
+        if disk_is_short and self._none_is_leaving(plans):
             images = await image_shares(self._runtime, plans)
-            if (worst := most_over(seen, images)) is not None:
-                why = "the node's disk is nearly full and this instance was furthest above its request"
-                self._evict(worst, Eviction(f"{why}, with its image" if images[worst] else why, for_the_node=True))
-        return parts_of((plan, held) for _, plan, held in seen)
+            if (worst := most_over(measured, images)) is not None:
+                message = "the node's disk is nearly full and this instance was furthest above its request"
+                self._evict(worst, Eviction(f"{message}, with its image" if images[worst] else message, for_the_node=True))
+        return parts_of((plan, held) for _, plan, held in measured)
 
     async def _look_at_guests(self) -> list[DiskPart]:
         plans, size_bytes = self._present(in_share=True), self._volumes.guests.lent_bytes()
@@ -146,16 +146,16 @@ class Evictions:
             self.crowding_bytes = {}
             return []
         short = self.account.is_short(size_bytes)
-        seen = await self._hold_to_limits(
+        measured = await self._enforce_limits(
             {key: plan for key, plan in plans.items() if short or is_limited(plan) or not self._volumes.guest_folder(key.text)}
         )
-        parts = parts_of((plan, held) for _, plan, held in seen)
-        self.crowding_bytes = {key: held.disk_bytes for key, _, held in seen if short}
+        parts = parts_of((plan, held) for _, plan, held in measured)
+        self.crowding_bytes = {key: held.disk_bytes for key, _, held in measured if short}
         used = {volume.source for plan in plans.values() for volume in plan.volumes}
         self.account.note(parts, await self._volumes.guest_claims.idle(used))
         if not plans or not self._none_is_leaving(plans):
             return parts
-        if short and self.account.needs_eviction() and (worst := most_over(seen, {})) is not None:
+        if short and self.account.needs_eviction() and (worst := most_over(measured, {})) is not None:
             why = "the disk that the node lends is nearly full and this instance was furthest above its request"
             self._evict(worst, Eviction(why, for_the_node=True))
         elif sum((images := await image_shares(self._runtime, plans, self._images.of_guests)).values()) > allowed_bytes:
@@ -166,16 +166,16 @@ class Evictions:
     def _none_is_leaving(self, plans: Mapping[ReplicaKey, InstancePlan]) -> bool:
         return not any(key in self._pending or self.rests(key) for key in plans)
 
-    async def _hold_to_limits(self, plans: Mapping[ReplicaKey, InstancePlan]) -> list[tuple[ReplicaKey, InstancePlan, Held]]:
+    async def _enforce_limits(self, plans: Mapping[ReplicaKey, InstancePlan]) -> list[tuple[ReplicaKey, InstancePlan, Held]]:
         """Returns what the Instances hold, and evicts those that hold more than they may."""
-        seen = []
+        measured = []
         for key, plan in plans.items():
             if key not in self._pending and not self.rests(key):
                 held = await self._measure(key, plan)
-                seen.append((key, plan, held))
+                measured.append((key, plan, held))
                 if message := excess(plan, held):
                     self._evict(key, Eviction(message, for_the_node=False))
-        return seen
+        return measured
 
     async def _measure(self, key: ReplicaKey, plan: InstancePlan) -> Held:
         return await measure(self._runtime, plan, self._logs, key.text, self._volumes.guest_folder(key.text))
@@ -210,7 +210,7 @@ class Evictions:
         return pause
 
     def adopt(self) -> None:
-        """Know what an agent before this one marked. Blocks."""
+        """Reads the marks that an earlier agent has left. Blocks."""
         if self._marks.is_dir():
             self._marked = {path.name: path.read_text() for path in self._marks.iterdir()}
 
@@ -240,7 +240,7 @@ class Evictions:
         self._for_the_node.discard(key)
 
     def remove(self, instance: str) -> None:
-        """Removes an Instance's mark. None there = done."""
+        """Removes an Instance's mark, if it has one."""
         self._marked.pop(instance, None)
         (self._marks / instance).unlink(missing_ok=True)
 
@@ -254,28 +254,30 @@ class Evictions:
         self._wake(key)
 
 
-async def _heaviest(runtime: Runtime, plans: Mapping[ReplicaKey, InstancePlan], short: Pressure) -> tuple[ReplicaKey, str] | None:
+async def _heaviest(
+    runtime: Runtime, plans: Mapping[ReplicaKey, InstancePlan], pressure: Pressure
+) -> tuple[ReplicaKey, str] | None:
     """Returns the Instance that takes most memory or process ids beyond its request, and why; None if none takes enough.
 
-    Without an eviction the kernel chooses at the last moment, when nothing on the machine answers any more, and would choose
-    again at once. Raises VeilError.
+    Without an eviction the kernel chooses a victim at the last moment, when nothing on the machine answers any more, and would
+    choose again at once. Raises VeilError.
     """
-    if short is Pressure.MEMORY:
+    if pressure is Pressure.MEMORY:
         least, why = EVICTED_MIN_BYTES, "the node's memory is nearly used up and this instance was furthest above its request"
     else:
         least, why = EVICTED_MIN_PIDS, "the node's process ids are nearly used up and this instance had the most"
-    taken = {key: await _taken(runtime, plan, short) for key, plan in plans.items()}
+    taken = {key: await _taken(runtime, plan, pressure) for key, plan in plans.items()}
     worst = max(taken, key=lambda key: (taken[key], key), default=None)
     return (worst, why) if worst is not None and taken[worst] >= least else None
 
 
-async def _taken(runtime: Runtime, plan: InstancePlan, short: Pressure) -> int:
-    """Bytes of memory beyond those that it asked for, or process ids, of which nobody asks for any."""
+async def _taken(runtime: Runtime, plan: InstancePlan, pressure: Pressure) -> int:
+    """Returns the bytes of memory that an Instance uses beyond its request, or all its process ids, which have no request."""
     taken = 0
     for planned in plan.everything:
         try:
             stats = await runtime.stats(planned.spec.id)
         except (ContainerFailed, NotFound):  # it does not run
             continue
-        taken += stats.pids if short is Pressure.PIDS else max(0, stats.memory_bytes - planned.spec.memory_bytes)
+        taken += stats.pids if pressure is Pressure.PIDS else max(0, stats.memory_bytes - planned.spec.memory_bytes)
     return taken

@@ -46,19 +46,19 @@ def assign(requests: Sequence[GpuRequest], free: Mapping[bool, Sequence[Gpu]]) -
 
     It finds a largest matching, by augmenting paths.
     """
-    taker: dict[str, int] = {}
+    request_of: dict[str, int] = {}
 
     def add_one(number: int, tried: set[str]) -> bool:
         fitting = [gpu.name for gpu in free[requests[number].guest] if matches(gpu, requests[number].wish)]
-        for name in sorted(fitting, key=taker.__contains__):
-            if name not in tried and taker.get(name) != number:
+        for name in sorted(fitting, key=request_of.__contains__):
+            if name not in tried and request_of.get(name) != number:
                 tried.add(name)
-                if name not in taker or add_one(taker[name], tried):
-                    taker[name] = number
+                if name not in request_of or add_one(request_of[name], tried):
+                    request_of[name] = number
                     return True
         return False
 
     for number, request in enumerate(requests):
         for _ in range(min(request.gpu_count, len(free[request.guest]))):
             add_one(number, set())
-    return [[gpu for gpu in free[request.guest] if taker.get(gpu.name) == number] for number, request in enumerate(requests)]
+    return [[gpu for gpu in free[request.guest] if request_of.get(gpu.name) == number] for number, request in enumerate(requests)]

@@ -109,13 +109,13 @@ def _gpu_entries(devices: Iterable[CdiDevice]) -> list[CdiDevice]:
 
 
 def _gpu_of(device: CdiDevice) -> Gpu:
-    """Raises ValueError for a device that no container could use."""
+    """Returns the GPU that a CDI device describes. Raises ValueError for a device that no container could use."""
     common, edits = _resolved(device.file.container_edits), _resolved(device.entry.container_edits)
     if not (ids := _ids(edits.devices.nodes)):
         raise ValueError(f"{device.name} has no device node of its own, so Veil cannot keep it to one container")
-    said = device.file.annotations | device.entry.annotations
+    annotations = device.file.annotations | device.entry.annotations
     try:
-        memory_bytes = parse_bytes(said.get(MEMORY, 0))
+        memory_bytes = parse_bytes(annotations.get(MEMORY, 0))
     except InvalidInput as error:
         raise ValueError(f"{MEMORY} must be a quantity such as 40Gi") from error
     return Gpu(
@@ -124,7 +124,7 @@ def _gpu_of(device: CdiDevice) -> Gpu:
         ids=ids,
         edits=replace(edits, devices=replace(edits.devices, names=(device.name,))),
         common=common,
-        model=said.get(MODEL, ""),
+        model=annotations.get(MODEL, ""),
         memory_bytes=memory_bytes,
     )
 
@@ -148,7 +148,7 @@ def _resolved(edits: ContainerEdits) -> Edits:
 
 
 def _mount(edit: MountEdit) -> DriverMount:
-    """The specification's examples name neither a type nor options, and mean a bind mount."""
+    """Returns the mount of an edit. Without a type and options it is a bind mount, as in the specification's examples."""
     options, destination = edit.options, os.path.normpath(edit.container_path)
     if {"bind", "rbind"}.isdisjoint(options):
         if edit.type not in ("", "bind", "none"):
@@ -164,18 +164,18 @@ def _node(edit: NodeEdit) -> DeviceNode:
     major, minor, mode = edit.major, edit.minor, 0o666
     is_complete = kind == "p" or bool(kind and major)
     try:
-        found = os.stat(source)
+        node_stat = os.stat(source)
     except OSError as error:
         if not is_complete:
             raise ValueError(f"{source}: {error.strerror}") from error
     else:
-        mode = found.st_mode
-        there = next((letter for letter, bits in NODE_TYPES.items() if bits == stat.S_IFMT(mode)), "")
-        if not there or kind not in ("", there):
+        mode = node_stat.st_mode
+        actual_kind = next((letter for letter, bits in NODE_TYPES.items() if bits == stat.S_IFMT(mode)), "")
+        if not actual_kind or kind not in ("", actual_kind):
             raise ValueError(f"{source} is no device node" + (f" of type {kind}" if kind else ""))
-        if major and (major, minor) != (os.major(found.st_rdev), os.minor(found.st_rdev)):
+        if major and (major, minor) != (os.major(node_stat.st_rdev), os.minor(node_stat.st_rdev)):
             raise ValueError(f"{source} does not have the numbers {major}:{minor}")  # they may be another device's by now
-        kind, major, minor = there, os.major(found.st_rdev), os.minor(found.st_rdev)
+        kind, major, minor = actual_kind, os.major(node_stat.st_rdev), os.minor(node_stat.st_rdev)
     return DeviceNode(
         path=edit.path,
         source=source,
@@ -190,7 +190,7 @@ def _node(edit: NodeEdit) -> DeviceNode:
 
 
 def _distinct(entries: Sequence[Gpu]) -> list[Gpu]:
-    """Leaves out second names, groups, and cards that are split into MIG instances. The rest keep the ids that are theirs."""
+    """Leaves out second names, groups, and cards that are split into MIG instances. The rest keep their unique ids."""
     split = {_card_of(entry) for entry in entries if _is_mig(entry)}
     kept = [entry for entry in entries if _is_mig(entry) or _card_of(entry) not in split - {None}]
     users = Counter(id for entry in kept for id in entry.ids)
@@ -212,7 +212,10 @@ def _card_of(gpu: Gpu) -> int | None:
 
 
 def _with_nvml(gpu: Gpu, cards: dict[int, NvidiaCard]) -> Gpu | None:
-    """Returns None if its card does not answer. A MIG instance has neither the memory nor the processes of its card."""
+    """Adds what NVML reports to a GPU; returns None if its card does not answer.
+
+    A MIG instance gets neither the memory nor the processes of its card.
+    """
     if gpu.vendor != NVIDIA or (number := _card_of(gpu)) is None:
         return gpu
     if (card := cards.get(number)) is None:
@@ -227,7 +230,7 @@ def _with_sysfs(gpu: Gpu, sys: Path) -> Gpu:
     """Adds what the kernel's amdgpu reports of a card."""
     cards = [sys / "dev/char" / id[1:] / "device" for id in sorted(gpu.ids) if id.startswith("c")]
 
-    def reported(name: str) -> str:
+    def read_attribute(name: str) -> str:
         for card in cards:
             try:
                 return (card / name).read_text(errors="replace").strip()
@@ -235,8 +238,8 @@ def _with_sysfs(gpu: Gpu, sys: Path) -> Gpu:
                 continue
         return ""
 
-    memory_bytes = gpu.memory_bytes or (int(text) if (text := reported("mem_info_vram_total")).isdecimal() else 0)
-    return replace(gpu, model=gpu.model or reported("product_name"), memory_bytes=memory_bytes)
+    memory_bytes = gpu.memory_bytes or (int(text) if (text := read_attribute("mem_info_vram_total")).isdecimal() else 0)
+    return replace(gpu, model=gpu.model or read_attribute("product_name"), memory_bytes=memory_bytes)
 
 
 def _without_file(cards: Iterable[NvidiaCard], dev: Path) -> tuple[list[Gpu], str]:
