@@ -1,6 +1,6 @@
 """Gives containers whole GPUs, and knows which container has which.
 
-That stands in the containers' labels, so a later agent finds it there. A GPU that a process outside of Veil uses is not offered.
+The containers' labels record that, so a later agent finds it there. A GPU that a process outside of Veil uses is not offered.
 """
 
 import asyncio
@@ -61,13 +61,13 @@ class Gpus:
         self._share = share
         self._uses: list[_Use] = []
         self._starting: dict[str, float] = {}
-        """When each container that may start again has ended. Until it ends once more, it has its GPUs."""
-        self._giving = asyncio.Lock()
+        """Each container that is about to start, with the time of its last end. It keeps its GPUs until it ends again."""
+        self._lock = asyncio.Lock()
         self.inventory = Inventory()
 
     async def sync(self) -> None:
         """Looks at the GPUs, and at which of them containers have. Raises VeilError when the runtime does not answer."""
-        async with self._giving:
+        async with self._lock:
             await self._look()
 
     async def _look(self) -> None:
@@ -79,13 +79,13 @@ class Gpus:
             self._uses = [_use_of(container) for container in containers if self._keeps_gpus(container, promised)]
 
     def _keeps_gpus(self, container: Container, promised: Set[ReplicaKey]) -> bool:
-        """True unless it has ended and its Instance has no promise. Finished Jobs and tasks stay for their logs."""
+        """True unless the container has ended and its Instance has no promise. Finished Jobs and tasks stay for their logs."""
         has_ended = container.state in (ContainerState.EXITED, ContainerState.UNKNOWN)
         return not has_ended or container.id in self._starting or _instance_of(container) in promised
 
     @property
     def usable_count(self) -> int:
-        """How many GPUs are this node's to give, given or not."""
+        """How many GPUs this node may give to containers, including those that are in use by them."""
         return len(self._usable())
 
     def can_promise(self, request: GpuRequest) -> bool:
@@ -95,8 +95,11 @@ class Gpus:
         return len(assign(requests, self._free([*others, request]))[-1]) == requests[-1].gpu_count
 
     async def give(self, spec: ContainerSpec, request: GpuRequest, create: Callable[[ContainerSpec], Awaitable[None]]) -> None:
-        """Calls ``create`` for the container with GPUs of its own. Raises Conflict if too few are free, and what that raises."""
-        async with self._giving:
+        """Calls ``create`` for the container with GPUs of its own.
+
+        Raises Conflict if too few are free, and what ``create`` raises.
+        """
+        async with self._lock:
             await self._look()
             promised = self._promised()
             others = [other for other in self._unmet(promised) if other.holder != request.holder]
@@ -114,7 +117,7 @@ class Gpus:
 
     async def may_start(self, id: str) -> bool:
         """Keeps a container's GPUs for its start. False if it has to be made again, because they or their driver have changed."""
-        async with self._giving:
+        async with self._lock:
             await self._look()
             container = await self._runtime.state(id)
             own = _use_of(container)
@@ -148,7 +151,7 @@ def _instance_of(container: Container) -> ReplicaKey | None:
 
 
 def _use_of(container: Container) -> _Use:
-    """A container of 0.8.0 has only UUIDs, and is its own Instance's."""
+    """Reads a container's GPUs and holder from its labels. One made by 0.8.0 has only UUIDs, and its Instance is the holder."""
     key = _instance_of(container)
     holder = container.labels.get(_LABEL_HOLDER) or (key.text if key else container.id)
     return _Use(container.id, holder, frozenset(container.labels.get(LABEL_GPUS, "").split(",")))
@@ -161,7 +164,8 @@ def _digest(gpus: Sequence[Gpu]) -> str:
 def with_gpus(spec: ContainerSpec, gpus: Sequence[Gpu]) -> ContainerSpec:
     """Returns the container with all that these GPUs bring. A later edit replaces one of the same path or variable.
 
-    Its user joins the groups of nodes that are not open to all, because no tenant knows another machine's group ``render``.
+    Its user joins the groups of device nodes that are not open to all, because no tenant knows another machine's group
+    ``render``.
     """
     edits: list[Edits] = list(dict.fromkeys(edit for gpu in gpus for edit in (gpu.common, gpu.edits)))
     devices = Devices(

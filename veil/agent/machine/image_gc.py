@@ -26,7 +26,10 @@ PERIOD_S = 300.0
 
 
 class ImageGc:
-    """Collects unused images. ``wanted`` returns the images of what is to run here. ``removed`` gets each that went."""
+    """Collects unused images.
+
+    ``wanted`` returns the images of what is to run here. ``removed`` is called with each removed image.
+    """
 
     def __init__(
         self,
@@ -47,7 +50,7 @@ class ImageGc:
         """When it was last seen used, or first seen."""
 
     async def run(self) -> None:
-        """Collect again and again; never ends by itself."""
+        """Collects unused images every PERIOD_S, until it is cancelled."""
         while True:
             try:
                 await self.collect()
@@ -58,9 +61,9 @@ class ImageGc:
             await asyncio.sleep(PERIOD_S)
 
     async def collect(self) -> int:
-        """Look once, and remove what has to go; returns how many. Raises VeilError."""
+        """Removes unused images if the disk is full enough. Returns how many. Raises VeilError."""
         images = await self._runtime.images()
-        used = _full(container.image for container in await self._runtime.list()) | _full(self._wanted())
+        used = _full_names(container.image for container in await self._runtime.list()) | _full_names(self._wanted())
         now_s = self._clock.monotonic_s()
         self._seen_s = {image.name: self._seen_s.get(image.name, now_s) for image in images}
         self._used_s = {image.name: now_s if image.name in used else self._used_s.get(image.name, now_s) for image in images}
@@ -85,14 +88,14 @@ class ImageGc:
         """
         if most_bytes is None:
             return self.of_guests.clear()
-        if not (unused := self.of_guests.keys() - _full(wanted)):
+        if not (unused := self.of_guests.keys() - _full_names(wanted)):
             return None
         pulled = {image.name for image in await self._runtime.images() if image.pulled}
         sizes = {name: await self._runtime.image_bytes(name) for name in pulled & self.of_guests.keys()}
         for name in sorted(unused & pulled, key=lambda name: (self.of_guests[name], name)):
             if sum(sizes.values()) > most_bytes:
                 del sizes[name], self.of_guests[name]
-                if name not in _full(self._wanted()):
+                if name not in _full_names(self._wanted()):
                     await self._runtime.remove_image(name)
                 self._removed(name)
         return None
@@ -108,6 +111,6 @@ def percent(disk: DiskSpace) -> float:
     return 100 * disk.used_bytes / disk.total_bytes if disk.total_bytes else 0.0
 
 
-def _full(names: Iterable[str]) -> set[str]:
-    """Returns the names as the runtime writes them, without what is no image's name."""
+def _full_names(names: Iterable[str]) -> set[str]:
+    """Returns the images' names as the runtime writes them. It leaves out what is no valid name."""
     return set(map(full_name, names)) - {""}

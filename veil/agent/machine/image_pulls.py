@@ -28,14 +28,14 @@ PRESENT_FOR_S = 60.0
 """How long a pull is not repeated. An image that is removed within that time is noticed when a container is created."""
 
 PULLS_AT_ONCE = 5
-"""Three of them can be of one namespace."""
+"""How many pulls run at a time. One namespace can have three of them."""
 
 REFUSED_FOR_S = 5.0
-"""How soon an image that may not run is looked at again: the registry's word may have changed."""
+"""How soon a refused image is checked again: the registry's answer may have changed."""
 
 
 class Refusal(NamedTuple):
-    """Why an image may not run: a reason of :mod:`veil.agent.status`, and words that quote the image at most."""
+    """Says why an image may not run: a reason of :mod:`veil.agent.status`, and a message that quotes nothing but the image."""
 
     reason: str
     message: str
@@ -50,7 +50,7 @@ class ImagePolicy(Protocol):
         ...
 
     def refusal(self, image: str, manifest: str) -> Refusal | None:
-        """Returns why ``image`` may not run, or None; ``manifest`` (``sha256:…``, empty without images) is what it is here."""
+        """Returns why ``image`` may not run, or None. ``manifest`` is its digest here (``sha256:…``); empty without images."""
         ...
 
     def signature_refusal(
@@ -82,11 +82,13 @@ class ImageRequest(NamedTuple):
 
     image: str
     login: RegistryLogin | None
-    """The Instance's own."""
+    """The Instance's own login."""
     policy: PullPolicy | None
     template: tuple[ObjectId, Generation] | None
-    """Where a newer image may be fetched, this names the template that it is for. One that came for another template may be an
-    old one."""
+    """The template that the pull is for, if a newer image may be fetched.
+
+    An image pulled for another template may be outdated.
+    """
     own: bool = True
     """True if the Instance is of a namespace of this node's operator, whose registries and logins it then has."""
     namespace_id: NamespaceId = NO_NAMESPACE
@@ -98,7 +100,7 @@ def image_request(
 ) -> ImageRequest:
     """Returns what an Instance asks of an image.
 
-    ``made_before``: its container has run here, and goes on with what is here. Raises ImageUnavailable for no name.
+    ``made_before``: its container has run here, so it keeps the image that is here. Raises ImageUnavailable for an invalid name.
     """
     if parse_reference(image).scope or (made_before and policy is not PullPolicy.NEVER):  # a home node is no registry
         policy = PullPolicy.IF_NOT_PRESENT
@@ -107,8 +109,8 @@ def image_request(
     return ImageRequest(image, login, policy or PullPolicy.IF_NOT_PRESENT, None, own, key.namespace_id)
 
 
-def _will_do(request: ImageRequest, images: Collection[Image]) -> bool:
-    """True if it is among the images that were loaded, and its author wants no newer one."""
+def _is_loaded_and_suffices(request: ImageRequest, images: Collection[Image]) -> bool:
+    """True if the image is among those that were loaded by hand, and the template asks for no newer one."""
     reference = parse_reference(request.image)
     is_loaded = any(reference.names(image.name, image.digests) for image in images if not image.pulled)
     return is_loaded and not asks_again(reference, request.policy, pulled=False)
@@ -125,7 +127,7 @@ class ImagePulls:
 
     ``wake`` is called with every Instance that waited when its pull is over.
 
-    What is here for one login is not here for another: whether it may have the image, the registry says.
+    An image that is here for one login does not count for another: the registry decides whether that login may have it.
     """
 
     def __init__(
@@ -145,16 +147,18 @@ class ImagePulls:
         self._clock = clock
         self._wake = wake
         self._present: dict[ImageRequest, tuple[float, str]] = {}
-        """Since when, and the manifest that it stands for."""
+        """When each request's image was found present, and its manifest."""
         self._pulls: dict[ImageRequest, asyncio.Task[None]] = {}
         self._waiting: dict[ImageRequest, set[ReplicaKey]] = {}
         self._away: dict[ReplicaKey, RuntimeUnavailable] = {}
         """The runtime did not answer for these Instances, and they have not been told yet."""
         self._interrupted: set[ImageRequest] = set()
-        """The last pull of these images ended without an answer of the runtime. Once may be its restart; twice is the image's
-        fault."""
+        """The last pull of these images ended without an answer from the runtime.
+
+        The first time, the runtime may have restarted. The second time counts as the image's fault.
+        """
         self._troubles: dict[ImageRequest, Trouble] = {}
-        self._disappointed: dict[ImageRequest, set[ReplicaKey]] = {}
+        self._waited_in_vain: dict[ImageRequest, set[ReplicaKey]] = {}
         """These Instances waited for a pull that failed. Only they keep its pause: the image may be there for the next one."""
         self._refused_here: set[tuple[ReplicaKey, str]] = set()
         """These Instances wait for an image that only this node refuses."""
@@ -173,19 +177,19 @@ class ImagePulls:
             return self._judged(request, manifest, key)
         trouble = self._troubles.get(request)
         if request not in self._pulls:
-            if trouble is not None and trouble.holds(self._clock.now_s()) and self._keeps(trouble, request, key):
+            if trouble is not None and trouble.holds(self._clock.now_s()) and self._pause_applies(trouble, request, key):
                 return ImageState.FAILED
             self._pulls[request] = asyncio.get_running_loop().create_task(self._pull(request), name=f"pull {request.image}")
             self._pulls[request].add_done_callback(lambda _: self._ended(request))  # also if it is cancelled before it begins
         self._waiting.setdefault(request, set()).add(key)
         return ImageState.PULLING
 
-    def _keeps(self, trouble: Trouble, request: ImageRequest, key: ReplicaKey) -> bool:
-        """True if its pause is that of ``key``, too."""
-        return trouble.reason != IMAGE_PULL or key in self._disappointed.get(request, ())
+    def _pause_applies(self, trouble: Trouble, request: ImageRequest, key: ReplicaKey) -> bool:
+        """True if the pause of ``trouble`` applies to the Instance ``key`` too."""
+        return trouble.reason != IMAGE_PULL or key in self._waited_in_vain.get(request, ())
 
     async def may_start(self, request: ImageRequest, key: ReplicaKey, id: str) -> bool:
-        """True if the container ``id``, which is there, may be started; false also while that is not known yet.
+        """True if the existing container ``id`` may be started; False also while that is not known yet.
 
         What counts is the manifest that it was made from: its image's name may stand for another by now.
         """
@@ -195,7 +199,7 @@ class ImagePulls:
         manifest = (await self._runtime.state(id)).manifest
         if not manifest:
             return self.ensure(request, key) is ImageState.PRESENT
-        if request in self._pulls:  # for another Instance; what is wrong is told once it is over
+        if request in self._pulls:  # the pull is another Instance's; a refusal is reported once it is over
             self._waiting.setdefault(request, set()).add(key)
         return self._judged(request, manifest, key) is ImageState.PRESENT
 
@@ -238,26 +242,28 @@ class ImagePulls:
                 self._pulls[request].cancel()
             waiting.discard(key)
         self._away.pop(key, None)
-        self._refused_here = {one for one in self._refused_here if one[0] != key}
-        self._disappointed = {request: left for request, waited in self._disappointed.items() if (left := waited - {key})}
+        self._refused_here = {refused for refused in self._refused_here if refused[0] != key}
+        self._waited_in_vain = {request: others for request, waited in self._waited_in_vain.items() if (others := waited - {key})}
         template = key.object_id, key.generation
         self._troubles = {request: trouble for request, trouble in self._troubles.items() if request.template != template}
         self._interrupted = {request for request in self._interrupted if request.template != template}
 
     def missing(self, image: str) -> None:
         """Notes that an image that was thought present is not."""
-        self._present = {request: what for request, what in self._present.items() if full_name(request.image) != full_name(image)}
+        self._present = {
+            request: presence for request, presence in self._present.items() if full_name(request.image) != full_name(image)
+        }
 
     async def loaded(self) -> set[ReplicaKey]:
         """Returns the Instances whose pause is over because their image was loaded into this node since. Raises VeilError."""
         failed = [request for request, trouble in self._troubles.items() if trouble.reason == IMAGE_PULL]
         if not failed:
             return set()
-        here = await self._runtime.images()
-        found = [request for request in failed if _will_do(request, here)]
-        for request in found:
+        images = await self._runtime.images()
+        satisfied = [request for request in failed if _is_loaded_and_suffices(request, images)]
+        for request in satisfied:
             self._troubles.pop(request, None)
-        return {key for request in found for key in self._disappointed.pop(request, ())}
+        return {key for request in satisfied for key in self._waited_in_vain.pop(request, ())}
 
     async def close(self) -> None:
         pulls = list(self._pulls.values())
@@ -265,8 +271,8 @@ class ImagePulls:
             pull.cancel()
         await asyncio.gather(*pulls, return_exceptions=True)
 
-    def _failed(self, request: ImageRequest, message: str) -> None:
-        """An attempt for a newcomer, made before the pause of the others was over, does not make it longer."""
+    def _note_failure(self, request: ImageRequest, message: str) -> None:
+        """Records a failed pull. An attempt for a new Instance during the pause of the others does not make that pause longer."""
         before, now_s = self._troubles.get(request), self._clock.now_s()
         if before is not None and before.reason == IMAGE_PULL and before.holds(now_s):
             self._troubles[request] = replace(before, message=message)
@@ -277,7 +283,7 @@ class ImagePulls:
         """Returns the image's manifest. An image that is here, and will do, waits for no slot."""
         if request.policy is PullPolicy.NEVER and not request.own and self._has_share():
             reference = parse_reference(request.image)  # what only the owner has pulled counts as absent
-            if not _will_do(request, await self._runtime.images()) and str(reference) not in self.of_guests:
+            if not _is_loaded_and_suffices(request, await self._runtime.images()) and str(reference) not in self.of_guests:
                 raise never_pulled(reference, guarded=False)
         if request.template is None and self._slots.would_wait(request.namespace_id):
             with suppress(ImageUnavailable):
@@ -290,32 +296,32 @@ class ImagePulls:
         try:
             manifest = await self._fetch(request)
             now_s = self._clock.monotonic_s()
-            self._present = {one: what for one, what in self._present.items() if now_s - what[0] < PRESENT_FOR_S}
+            self._present = {other: presence for other, presence in self._present.items() if now_s - presence[0] < PRESENT_FOR_S}
             self._present[request] = (now_s, manifest)
             if not request.own and self._has_share():
                 self.of_guests[str(parse_reference(image))] = now_s
             self._troubles.pop(request, None)
-            self._disappointed.pop(request, None)
+            self._waited_in_vain.pop(request, None)
             self._interrupted.discard(request)
         except RuntimeUnavailable as error:
             log.warning("image %s: %s", image, error.message)
             if request in self._interrupted:
-                self._failed(request, f"image {image} cannot be fetched: the runtime does not finish the pull")
+                self._note_failure(request, f"image {image} cannot be fetched: the runtime does not finish the pull")
             else:
                 self._away |= dict.fromkeys(self._waiting.get(request, ()), error)
             self._interrupted.add(request)
         except VeilError as error:
             log.warning("image %s: %s: %s", image, error.reason, error.message)
             own_words = isinstance(error, (ImageUnavailable, DigestMismatch))
-            self._failed(request, error.message if own_words else f"image {image} cannot be fetched: {error.reason}")
+            self._note_failure(request, error.message if own_words else f"image {image} cannot be fetched: {error.reason}")
         except Exception as error:
             log.error("image %s cannot be read", image, exc_info=error)
-            self._failed(request, f"image {image} cannot be read: {type(error).__name__}")
+            self._note_failure(request, f"image {image} cannot be read: {type(error).__name__}")
 
     def _ended(self, request: ImageRequest) -> None:
         del self._pulls[request]
         waited = self._waiting.pop(request, set())
         if waited and request in self._troubles:
-            self._disappointed.setdefault(request, set()).update(waited)
+            self._waited_in_vain.setdefault(request, set()).update(waited)
         for key in waited:
             self._wake(key)

@@ -48,7 +48,7 @@ def read_nvml() -> list[NvidiaCard]:
 
 
 def _read_one(handle: Any) -> NvidiaCard | None:
-    """None for one that has failed: it has fallen off the bus, or hangs."""
+    """Returns one card; None if it has failed, because it has fallen off the bus or hangs."""
     nvml = _binding()
     try:
         memory = nvml.nvmlDeviceGetMemoryInfo(handle)
@@ -65,17 +65,17 @@ def _read_one(handle: Any) -> NvidiaCard | None:
 
 
 def _pids(handle: Any) -> tuple[int, ...]:
-    """Returns the processes that compute on a GPU. Older drivers have the question in its second version alone."""
+    """Returns the processes that compute on a GPU. Older drivers have only the second version of this call."""
     nvml = _binding()
     try:
-        found = nvml.nvmlDeviceGetComputeRunningProcesses_v3(handle)
+        processes = nvml.nvmlDeviceGetComputeRunningProcesses_v3(handle)
     except nvml.NVMLError_FunctionNotFound:
-        found = nvml.nvmlDeviceGetComputeRunningProcesses_v2(handle)
-    return tuple(int(process.pid) for process in found)
+        processes = nvml.nvmlDeviceGetComputeRunningProcesses_v2(handle)
+    return tuple(int(process.pid) for process in processes)
 
 
 def _binding() -> Any:
-    """NVIDIA's module, which has no types; it loads the library only when it is initialised."""
+    """Returns NVIDIA's module, which has no types. It loads the library only when it is initialised."""
     import pynvml
 
     return pynvml

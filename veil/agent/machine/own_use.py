@@ -20,16 +20,16 @@ _PSS = re.compile(r"^Pss:\s+(\d+) kB$", re.MULTILINE)
 class OwnUse:
     """Measures the node's own memory at each :meth:`sync`, which is level-triggered.
 
-    ``runtime`` is the socket of a daemon that is there for this node; None for none.
+    ``runtime`` is the socket of a container daemon that runs for this node; None if there is none.
     """
 
     def __init__(self, runtime: Path | None = None) -> None:
         self._runtime = runtime
         self.memory_bytes = 0
-        """The most that was seen: an evaluator that rests will want its memory again."""
+        """The highest figure so far, because an idle evaluator will need its memory again."""
 
     async def sync(self) -> None:
-        """Measures again; a process that has ended meanwhile takes none."""
+        """Measures again; a process that has ended meanwhile counts as 0."""
         self.memory_bytes = max(self.memory_bytes, await asyncio.to_thread(self._look))
 
     def _look(self) -> int:
@@ -43,6 +43,6 @@ class OwnUse:
 def memory_of(pid: int) -> int:
     """Returns a process's memory, with its part of what it shares; 0 for one that is gone, or is not ours to look into."""
     with contextlib.suppress(OSError):
-        if found := _PSS.search(Path(f"/proc/{pid}/smaps_rollup").read_text()):
-            return int(found[1]) * 1024
+        if match := _PSS.search(Path(f"/proc/{pid}/smaps_rollup").read_text()):
+            return int(match[1]) * 1024
     return 0

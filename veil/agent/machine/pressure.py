@@ -1,7 +1,8 @@
 """Finds out whether this machine runs out of disk, memory or process ids: then the node says so, and offers no room.
 
-What runs goes on, but for Instances that hold more of it than they asked for (:mod:`veil.agent.machine.evictions`). As with the
-kubelet, a pressure is held for five minutes after it was last seen, so that a node at the edge does not come and go.
+Running Instances continue, except those that hold more of the resource than they asked for (:mod:`veil.agent.machine.evictions`).
+As with the kubelet, a pressure is held for five minutes after it was last seen, so that a node near a limit does not open and
+close all the time.
 """
 
 import logging
@@ -49,14 +50,14 @@ class Headroom:
 
 def pressures(headroom: Headroom) -> frozenset[Pressure]:
     """Returns what is running out. Pure."""
-    found = set()
+    active = set()
     if is_short(headroom.disk):
-        found.add(Pressure.DISK)
+        active.add(Pressure.DISK)
     if headroom.memory_free_bytes < MEMORY_FREE_MIN_BYTES:
-        found.add(Pressure.MEMORY)
+        active.add(Pressure.MEMORY)
     if headroom.pids * 100 > headroom.pids_max * PIDS_USED_MAX_PERCENT:
-        found.add(Pressure.PIDS)
-    return frozenset(found)
+        active.add(Pressure.PIDS)
+    return frozenset(active)
 
 
 def is_short(disk: DiskSpace) -> bool:

@@ -1,7 +1,7 @@
 """Keeps what of a node's room is promised, and to whom.
 
 Promises are exact and are made by one process, so two rounds can never be promised the same room. A promise made for an offer
-ends by itself; one whose leaf is appended stays until its Instance is gone.
+ends by itself; one whose leaf is in the placement log stays until its Instance is gone.
 """
 
 from abc import ABC, abstractmethod
@@ -19,7 +19,7 @@ EXPIRED_MAX = 1000
 class _Promise:
     figures: Figures
     expires_s: float | None
-    """Monotonic; None = confirmed."""
+    """When it expires, on the monotonic clock; None once it is confirmed."""
 
 
 class PromisedCapacity(ABC):
@@ -67,7 +67,7 @@ class PromisedCapacity(ABC):
         """Returns what one more Instance may have; nothing while closed."""
 
     def reserve(self, key: ReplicaKey, figures: Figures, ttl_s: float, withheld: Figures | None = None) -> bool:
-        """Promise ``figures`` to ``key`` for ``ttl_s``. False if they are not free beside ``withheld``, or while closed or full.
+        """Promises ``figures`` to ``key`` for ``ttl_s``. False if they are not free beside ``withheld``, or while closed or full.
 
         Repeating it for a key replaces its promise; a confirmed one stays confirmed.
         """
@@ -86,7 +86,7 @@ class PromisedCapacity(ABC):
         return True
 
     def confirm(self, key: ReplicaKey) -> None:
-        """Keep the promise until it is released, also one that has expired: what is bound here counts, whether it fits or not."""
+        """Keeps a promise until it is released, even an expired one: what is bound here counts, whether it fits or not."""
         if (promise := self._promises.get(key) or self._expired.pop(key, None)) is not None:
             promise.expires_s = None
             self._promises[key] = promise

@@ -10,10 +10,10 @@ from veil.runtime.ports import Container, ContainerState, Runtime, Stats
 from veil.types import Clock, ObjectId, ReplicaKey
 
 WINDOW_S = 1.0
-"""Runtimes count processor time: how much is used shows after a while."""
+"""The least time between two samples. Runtimes report only the total processor time, so a rate needs two."""
 
 WINDOW_MAX_S = 15.0
-"""A count from longer ago says more of then than of now."""
+"""The oldest sample that is used: an older one says more about the past than about the present."""
 
 
 class Used(NamedTuple):
@@ -25,7 +25,7 @@ class Used(NamedTuple):
     """How much processor time the container has used since its start."""
 
 
-class _Look(NamedTuple):
+class _Sample(NamedTuple):
     at_s: float
     stats: Stats
 
@@ -37,26 +37,30 @@ class Measuring:
         self._runtime = runtime
         self._clock = clock
         self._node = node
-        self._looks: dict[str, _Look] = {}
-        """The last one at each container, by its id."""
-        self._one_by_one = asyncio.Lock()
+        self._samples: dict[str, _Sample] = {}
+        """The last sample of each container, by its id."""
+        self._lock = asyncio.Lock()
 
     async def used(self, objects: Collection[ObjectId]) -> list[Used]:
         """Returns what the running containers of these workloads use.
 
         Takes WINDOW_S unless it was asked lately. Raises RuntimeUnavailable.
         """
-        async with self._one_by_one:
-            found = [(one, key) for one in await self._runtime.list() if (key := self._owner(one)) and key.object_id in objects]
-            if any(self._is_old(one.id) for one, _ in found):
-                self._looks |= {one.id: look for one, _ in found if (look := await self._look(one.id))}
+        async with self._lock:
+            running = [
+                (container, key)
+                for container in await self._runtime.list()
+                if (key := self._owner(container)) and key.object_id in objects
+            ]
+            if any(self._is_old(container.id) for container, _ in running):
+                self._samples |= {container.id: sample for container, _ in running if (sample := await self._look(container.id))}
                 await asyncio.sleep(WINDOW_S)
-            looks = {one.id: look for one, _ in found if (look := await self._look(one.id))}
-            before, self._looks = self._looks, looks
+            samples = {container.id: sample for container, _ in running if (sample := await self._look(container.id))}
+            before, self._samples = self._samples, samples
             return [
-                _used(key, one.labels[LABEL_CONTAINER], before[one.id], looks[one.id])
-                for one, key in found
-                if one.id in looks and one.id in before
+                _used(key, container.labels[LABEL_CONTAINER], before[container.id], samples[container.id])
+                for container, key in running
+                if container.id in samples and container.id in before
             ]
 
     def _owner(self, container: Container) -> ReplicaKey | None:
@@ -64,20 +68,20 @@ class Measuring:
         return owner_of(container.labels, self._node) if running else None
 
     def _is_old(self, id: str) -> bool:
-        look = self._looks.get(id)
-        return look is None or not WINDOW_S <= self._clock.monotonic_s() - look.at_s <= WINDOW_MAX_S
+        sample = self._samples.get(id)
+        return sample is None or not WINDOW_S <= self._clock.monotonic_s() - sample.at_s <= WINDOW_MAX_S
 
-    async def _look(self, id: str) -> _Look | None:
-        """None for one that has ended meanwhile."""
+    async def _look(self, id: str) -> _Sample | None:
+        """Returns a container's figures now; None if it has ended meanwhile."""
         try:
             stats = await self._runtime.stats(id)
         except (NotFound, ContainerFailed):
             return None
-        return _Look(self._clock.monotonic_s(), stats)
+        return _Sample(self._clock.monotonic_s(), stats)
 
 
-def _used(key: ReplicaKey, container: str, before: _Look, after: _Look) -> Used:
-    """A container that was started again counts from nothing."""
+def _used(key: ReplicaKey, container: str, before: _Sample, after: _Sample) -> Used:
+    """Returns a container's use between two samples. After a restart its processor time counts from 0 again."""
     used_s = max(0.0, after.stats.cpu_seconds - before.stats.cpu_seconds)
     cpu_milli = round(1000 * used_s / max(after.at_s - before.at_s, 0.001))
     return Used(key, container, cpu_milli, after.stats.memory_bytes, round(1000 * after.stats.cpu_seconds))

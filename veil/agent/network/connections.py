@@ -51,13 +51,13 @@ class PortSession:
 
 async def connect(runtime: Runtime, id: str, port: int) -> PortSession:
     """Connects to a TCP port of the container ``id``. Raises ContainerFailed, also when nothing listens there; NotFound."""
-    made = await runtime.open_socket(id)
+    sock = await runtime.open_socket(id)
     try:
         async with asyncio.timeout(CONNECT_TIMEOUT_S):
-            await asyncio.get_running_loop().sock_connect(made, (LOOPBACK, port))
+            await asyncio.get_running_loop().sock_connect(sock, (LOOPBACK, port))
     except (OSError, TimeoutError) as error:
-        made.close()
+        sock.close()
         raise ContainerFailed(
             f"nothing answers at port {port} in the container", hint="check `veil logs`, and which port the program listens on"
         ) from error
-    return PortSession(*await asyncio.open_connection(sock=made))  # noqa: TID251 - a container's own network
+    return PortSession(*await asyncio.open_connection(sock=sock))  # noqa: TID251 - a container's own network

@@ -1,8 +1,8 @@
 """Turns a site's limits on the connections of Instances with datasets into chains of the firewall. Pure.
 
-The chains hook in before all others, and only what they accept is judged by those. So no NetworkPolicy, and nothing that the
+The chains hook in before all others, and the others judge only what these accept. So no NetworkPolicy, and nothing that the
 operator opens for its own namespaces, widens a limit. They do not note what they refuse: the owner reads those notes, and a
-program could spell rows in the addresses that it tries.
+program could encode rows of the dataset in the addresses that it tries.
 """
 
 from collections.abc import Iterable, Iterator
@@ -35,12 +35,12 @@ def limited_chains(links: Iterable[LimitedLink], gateway: IPv4Address, subnets: 
 
     ``subnets`` is the set of this node's Instances' addresses.
     """
-    if not (listed := list(links)):
+    if not (all_links := list(links)):
         return ""
     chains = (
-        ("leaving", "forward", [line for link in listed for line in _leaving(link, subnets)]),
-        ("entering", "forward", [line for link in listed for line in _entering(link)]),
-        ("node", "input", [line for link in listed for line in _to_node(link, gateway)]),
+        ("leaving", "forward", [line for link in all_links for line in _leaving(link, subnets)]),
+        ("entering", "forward", [line for link in all_links for line in _entering(link)]),
+        ("node", "input", [line for link in all_links for line in _to_node(link, gateway)]),
     )
     return _REFUSE + "".join(
         f"chain limited_{name} {{\n  type filter hook {hook} priority filter - 20; policy accept;\n  "
@@ -51,13 +51,13 @@ def limited_chains(links: Iterable[LimitedLink], gateway: IPv4Address, subnets: 
 
 
 def _databases(link: LimitedLink, direction: str) -> Iterator[str]:
-    """Matches the address that the program has asked for: Docker may have translated it to that of a container."""
+    """Yields a match for each database, by the address that the program asked for: Docker may have translated that address."""
     for host, port in link.databases:
         yield f"meta l4proto tcp ct direction {direction} ct original ip daddr {host} ct original proto-dst {port}"
 
 
 def _leaving(link: LimitedLink, subnets: str) -> Iterator[str]:
-    """No Instance passes for a database by getting its address or publishing its port."""
+    """Yields the rules for what the Instance sends. No Instance can pose as a database by getting its address or port."""
     yield from (f'iifname "{link.interface}" ip daddr != {subnets} {match} accept' for match in _databases(link, "original"))
     if link.named:
         yield f'iifname "{link.interface}" ip daddr {_named(link)} {"" if link.incoming else "ct direction original "}accept'
@@ -72,7 +72,10 @@ def _entering(link: LimitedLink) -> Iterator[str]:
 
 
 def _to_node(link: LimitedLink, gateway: IPv4Address) -> Iterator[str]:
-    """The process that answers names and carries connections keeps the same limit (:mod:`veil.services.carrier.lookups`)."""
+    """Yields the rules for what the Instance sends to its node.
+
+    The process that answers names and carries connections keeps the same limit (:mod:`veil.services.carrier.lookups`).
+    """
     ports = f"meta l4proto {{ tcp, udp }} th dport {{ {NAMES_PORT}, {SERVICES_PORT} }}"
     yield f'iifname "{link.interface}" ip daddr {gateway} {ports} ct direction original accept'
     yield from (f'iifname "{link.interface}" {match} accept' for match in _databases(link, "original"))

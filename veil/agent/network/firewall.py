@@ -1,11 +1,11 @@
 """Writes what Instances may reach as the rules of one nftables table. Pure.
 
-Each Instance is at the end of a link of its own, so all that it says to anybody comes by here: by ``forward`` when it is for
-others, by ``input`` when it is for the node. An accept is this table's word alone, and others' tables still count; a refusal is
+Each Instance is at the end of a link of its own, so all its packets pass this table: by ``forward`` if they are for others, by
+``input`` if they are for the node. An accept holds for this table alone, and other programs' tables still count. A refusal is
 final, whatever Docker or ufw accept. Source: nft(8).
 
 Each packet is judged, also of a connection that was let through once: ``ct state established`` would keep open for good what
-rules of before allowed, or what came by while there were none.
+earlier rules allowed, or what passed while there were none.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -39,7 +39,7 @@ class Attached:
     names: tuple[str, ...] = ()
     """Its neighbours know the Instance by these names."""
     instance: str = ""
-    """How the agent calls it."""
+    """The agent's name for the Instance."""
     listens: tuple[int, ...] = ()
     """Its neighbours may connect to these TCP ports of it."""
     datagrams: tuple[int, ...] = ()
@@ -187,30 +187,30 @@ def rules(
     own namespaces. ``policies`` are those of namespaces, by their names. ``on_closed`` is called with the namespaces that are
     closed, because theirs need more rules than there is room for.
     """
-    everyone = sorted(attached, key=lambda one: one.address)
+    instances = sorted(attached, key=lambda instance: instance.address)
     members: dict[str, list[IPv4Address]] = {}
-    neighbours = [one for one in everyone if one.uplink is None]
-    for one in neighbours:
-        members.setdefault(one.namespace, []).append(one.address)
+    neighbours = [instance for instance in instances if instance.uplink is None]
+    for instance in neighbours:
+        members.setdefault(instance.namespace, []).append(instance.address)
     number = {namespace: position for position, namespace in enumerate(sorted(members))}
     workloads: dict[str, dict[str, list[IPv4Address]]] = {}
-    for one in everyone:
-        workloads.setdefault(one.namespace, {}).setdefault(one.workload, []).append(one.address)
+    for instance in instances:
+        workloads.setdefault(instance.namespace, {}).setdefault(instance.workload, []).append(instance.address)
     subnets, allowed = [*collapse_addresses([subnet, *pods.blocks])], [*allowed]
-    narrow = narrowed(workloads, policies or {}, subnets, {one.namespace for one in everyone if one.own})
+    narrow = narrowed(workloads, policies or {}, subnets, {instance.namespace for instance in instances if instance.own})
     on_closed(narrow.closed)
     closed = collapse_addresses([*CLOSED, *subnets, *filter(is_lan, lans)])
-    limited = list(_limited(everyone))
+    limited = list(_limited(instances))
     return RULES.substitute(
         subnets=_set(subnets),
         listed=", ".join(map(str, subnets)),
         other_nodes="\n".join(_to_other_nodes(pods.network, subnets, allowed)) if pods.network else "",
         bridge=bridge,
-        links=_elements(f'"{one.interface}"' for one in everyone if one.interface),
+        links=_elements(f'"{instance.interface}"' for instance in instances if instance.interface),
         closed=_elements(closed),
-        own=_elements(one.address for one in everyone if one.own),
+        own=_elements(instance.address for instance in instances if instance.own),
         members="\n".join(f"chain members{at} {{ ip daddr {_set(members[name])} accept; }}" for name, at in number.items()),
-        neighbours=_elements(f"{one.address} : jump members{number[one.namespace]}" for one in neighbours),
+        neighbours=_elements(f"{instance.address} : jump members{number[instance.namespace]}" for instance in neighbours),
         narrowed=narrow.chains,
         limited=limited_chains(limited, gateway_of(subnet), _set(subnets)),
         databases=database_rules(limited),
@@ -221,7 +221,7 @@ def rules(
         services=POOL,
         services_port=SERVICES_PORT,
         allowed="\n".join(map(_allow, allowed)),
-        published="\n".join(_publish(everyone)),
+        published="\n".join(_publish(instances)),
         refused=REFUSED,
     )
 
@@ -232,15 +232,15 @@ def _to_other_nodes(network: IPv4Network, subnets: Iterable[IPv4Network], allowe
     yield f"  ip daddr {network} ip daddr != {_set(subnets)} meta l4proto {{ tcp, udp }} redirect to :{SERVICES_PORT}"
 
 
-def _limited(everyone: Sequence[Attached]) -> Iterator[LimitedLink]:
+def _limited(instances: Sequence[Attached]) -> Iterator[LimitedLink]:
     addresses: dict[tuple[str, ...], list[IPv4Address]] = {}
-    for one in everyone:
-        addresses.setdefault((one.namespace, *one.names[1:2]), []).append(one.address)
-    for one in everyone:
-        if one.reach is not None:
-            named = [address for name in one.reach.workloads for address in addresses.get((one.namespace, name), ())]
-            databases = tuple(DatabaseAddress(IPv4Address(host), port) for host, port in one.reach.databases)
-            yield LimitedLink(one.interface, tuple(named), one.reach.incoming, databases)
+    for instance in instances:
+        addresses.setdefault((instance.namespace, *instance.names[1:2]), []).append(instance.address)
+    for instance in instances:
+        if instance.reach is not None:
+            named = [address for name in instance.reach.workloads for address in addresses.get((instance.namespace, name), ())]
+            databases = tuple(DatabaseAddress(IPv4Address(host), port) for host, port in instance.reach.databases)
+            yield LimitedLink(instance.interface, tuple(named), instance.reach.incoming, databases)
 
 
 def gateway_of(subnet: IPv4Network) -> IPv4Address:
@@ -254,8 +254,8 @@ def _set(elements: Iterable[object]) -> str:
 
 def _elements(elements: Iterable[object]) -> str:
     """Returns the elements clause of a named set; empty for a set without any."""
-    listed = list(elements)
-    return f"elements = {_set(listed)}" if listed else ""
+    items = list(elements)
+    return f"elements = {_set(items)}" if items else ""
 
 
 def _allow(to: Destination) -> str:
@@ -265,9 +265,11 @@ def _allow(to: Destination) -> str:
     return f"  ip daddr {to.network} meta l4proto {protocols} th dport {to.ports[0]}-{to.ports[-1]} accept"
 
 
-def _publish(everyone: Iterable[Attached]) -> Iterator[str]:
-    listed = [(port, one.address) for one in everyone if one.interface for port in one.ports]
+def _publish(instances: Iterable[Attached]) -> Iterator[str]:
+    published = [(port, instance.address) for instance in instances if instance.interface for port in instance.ports]
     for protocol in ("tcp", "udp"):
-        leads = [f"{port.host_port} : {to} . {port.container_port}" for port, to in listed if port.protocol == protocol]
-        if leads:
-            yield f"  dnat ip to {protocol} dport map {_set(leads)}"
+        entries = [
+            f"{port.host_port} : {address} . {port.container_port}" for port, address in published if port.protocol == protocol
+        ]
+        if entries:
+            yield f"  dnat ip to {protocol} dport map {_set(entries)}"

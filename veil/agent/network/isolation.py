@@ -23,8 +23,7 @@ from veil.settings.values import Destination
 log = logging.getLogger(__name__)
 
 LOOK_S = 10.0
-"""How often the node looks at the firewall without a reason: it then notices what iptables lost, and new networks of the
-machine."""
+"""How often the node checks the firewall unprompted. It then notices what iptables lost, and new networks of the machine."""
 
 
 OWN_PORTS = (NAMES_PORT, SERVICES_PORT)
@@ -69,7 +68,7 @@ class Isolation:
         self._allowed = tuple(allowed)
         self._table = FirewallTable(name)
         self.works = False
-        """True if the rules could be had when they were last asked for."""
+        """True if the last attempt to load the rules succeeded."""
         self.problem: VeilError | None = None
         """Why the rules could not be loaded."""
         self._closed: tuple[str, ...] = ()
@@ -79,9 +78,9 @@ class Isolation:
 
         Raises NotFound without nft, ContainerFailed.
         """
-        everyone = [*attached]
-        pods = self._ranges(everyone)
-        text = await asyncio.to_thread(self._text, everyone, policies or {}, pods)
+        instances = [*attached]
+        pods = self._ranges(instances)
+        text = await asyncio.to_thread(self._text, instances, policies or {}, pods)
         try:
             is_new = await self._table.put(text)
         except VeilError as error:
@@ -93,12 +92,15 @@ class Isolation:
         return is_new
 
     def _ranges(self, attached: Iterable[Attached]) -> PodRanges:
-        """An Instance keeps its address for life, also if the node has another block by then, or none."""
+        """Returns the Pod network and the blocks in use.
+
+        An Instance keeps its address, even if the node's block changes or goes.
+        """
         own = self._block.find() if self._block else None
         blocks = {own} if own else set()
-        for one in attached:
-            if not any(one.address in known for known in (self._subnet, *blocks)):
-                blocks.add(block_around(one.address))
+        for instance in attached:
+            if not any(instance.address in known for known in (self._subnet, *blocks)):
+                blocks.add(block_around(instance.address))
         return PodRanges(self._block.network if self._block else None, tuple(sorted(blocks)))
 
     async def _pass_only(self, blocks: tuple[IPv4Network, ...]) -> None:
@@ -111,7 +113,10 @@ class Isolation:
             self._passing = blocks
 
     def _swap_record(self, blocks: tuple[IPv4Network, ...]) -> set[IPv4Network]:
-        """Records ``blocks``, and returns those of before. A full disk must not keep Instances from their rules."""
+        """Records ``blocks``, and returns the blocks recorded until then.
+
+        A full disk must not keep Instances from their rules.
+        """
         before = passing_blocks(self._record.parent)
         if before != set(blocks):
             try:
@@ -132,10 +137,10 @@ class Isolation:
             lans=[network for network in direct if not any(map(network.subnet_of, (self._subnet, *pods.blocks)))],
             allowed=self._allowed,
             policies=policies,
-            on_closed=self._tell_closed,
+            on_closed=self._log_closed,
         )
 
-    def _tell_closed(self, namespaces: tuple[str, ...]) -> None:
+    def _log_closed(self, namespaces: tuple[str, ...]) -> None:
         """Logs each namespace that is closed, once and not at each look."""
         for name in sorted({*namespaces} - {*self._closed}):
             log.warning(
@@ -151,11 +156,11 @@ class Isolation:
         ]
 
     async def let_pass(self) -> None:
-        """Sees that no other program's rules keep back what these let through."""
+        """Makes sure that no other program's rules block what this table lets through."""
         async with self._changing:
             for subnet in (self._subnet, *(self._passing or ())):
                 await let_pass(subnet, OWN_PORTS)
-        answer_for_others(self._name)  # who is still on the bridge finds neighbours that have a link
+        answer_for_others(self._name)  # so that Instances still on the bridge find neighbours that have a link
 
     async def remove(self) -> None:
         """Removes all of the node's rules. Without nft there is none. Raises ContainerFailed."""

@@ -1,14 +1,14 @@
 """Gives each Instance a network: one namespace for all its containers, with a link of its own to the node.
 
 Below the node's directory each Instance that asks for a network has a directory: the namespace (a mounted file, so that it and
-its address outlive restarts of containers), what attaching it gave, and the files that containers find as /etc/hosts and
-/etc/resolv.conf. ``hosts`` has the Instances of the same Veil namespace on this node, by their own name and their workload's.
-That of an Instance with ``podRules`` has only its own names. It is written in place, because containers have the file itself
-mounted. After the machine was restarted all is made anew.
+its address outlive restarts of containers), a record of its attachment, and the files that containers find as /etc/hosts and
+/etc/resolv.conf. ``hosts`` has the Instances of the same Veil namespace on this node, by their own name and their workload's. The
+``hosts`` of an Instance with ``podRules`` has only its own names. It is written in place, because containers have the file itself
+mounted. After the machine was restarted everything is made again.
 
-What an Instance reaches is the firewall's affair (:mod:`veil.agent.network.firewall`), whose rules follow from these directories.
-Where the machine has none, the operator's own Instances share a bridge, and others get no network. Those of earlier versions stay
-on the bridge until they are made anew.
+The firewall decides what an Instance reaches (:mod:`veil.agent.network.firewall`), and its rules follow from these directories.
+Where the machine has no firewall, the operator's own Instances share a bridge, and others get no network. Instances that earlier
+versions attached stay on the bridge until they are made again.
 """
 
 import asyncio
@@ -53,7 +53,10 @@ log = logging.getLogger(__name__)
 
 RECORD = "network.json"
 LINKED = "linked"
-"""This file is there from before a link is made: links and the bridge's plugins each take back only their own."""
+"""This file marks a network with a link, from before the link is made.
+
+Links and the bridge's plugins each undo only their own work.
+"""
 
 FIXED_HOSTS = "fixed-hosts"
 """This file is there if the hosts file is a kubelet's, which names no neighbours and never changes."""
@@ -97,7 +100,7 @@ class _Record(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Ways:
-    """How Instances are attached: each by a link of its own, or all to one bridge."""
+    """Holds the two ways to attach Instances: each by a link of its own, or all to one bridge."""
 
     links: Links
     bridge: cni.Plugins
@@ -120,7 +123,7 @@ def networks_in(
 ) -> "Networks":
     """Returns the networks of one node, with rules of its own: several nodes can be on one machine.
 
-    ``tell`` hears who is attached, before a new one starts. ``policies`` gives those of a namespace, as they are known now.
+    ``tell`` is called with the attached Instances before a new one starts. ``policies`` returns a namespace's current policies.
     """
     name = bridge_name(root)
     leases = cni.leases_in(root, name=name, subnet=subnet)
@@ -141,11 +144,11 @@ def bridge_name(root: Path) -> str:
 
 def interfaces(root: Path) -> set[str]:
     """Returns the machine's ends of all links, and the bridge."""
-    found = {bridge_name(root)}
+    names = {bridge_name(root)}
     for path in (root / "instances").glob(f"*/{RECORD}"):
         with contextlib.suppress(OSError, msgspec.DecodeError):
-            found.add(msgspec.json.decode(path.read_bytes(), type=_Record).interface)
-    return found
+            names.add(msgspec.json.decode(path.read_bytes(), type=_Record).interface)
+    return names
 
 
 class RuntimeNetworks:
@@ -163,7 +166,10 @@ class RuntimeNetworks:
         await self.prepare(network)
 
     async def prepare(self, network: Network) -> None:
-        """Raises ContainerFailed for what the runtime cannot give: it keeps no container from the machine's own networks."""
+        """Raises ContainerFailed for what the runtime cannot provide.
+
+        It cannot keep a container out of the machine's networks.
+        """
         if not network.own:
             raise ContainerFailed(
                 "this node's runtime cannot keep other organisations' instances out of its operator's networks",
@@ -194,7 +200,7 @@ class RuntimeNetworks:
         )
 
     def address_of(self, instance: str) -> str:
-        """Returns none: only the runtime knows."""
+        """Returns an empty text: only the runtime knows the address."""
         return ""
 
     def is_shared(self, instance: str) -> bool:
@@ -235,29 +241,35 @@ class Networks:
         self._unmake_below = unmake_below
         self._slots = NamespaceSlots(ATTACHED_AT_ONCE, "making the network")
         self._locks = Locks()
-        """Each Instance has a lock. Different ones do not wait for each other, and those that come together share
-        one update of the rules and of the hosts files."""
+        """Each Instance has a lock.
+
+        Different ones do not wait for each other, and those that are attached together share one update of the rules and of the
+        hosts files.
+        """
         self._records: dict[str, _Record] = {}
         """What is attached, by Instance."""
-        self._unmade: set[str] = set()
-        """Those of them that lost their namespace when the machine was restarted."""
-        self._unruled: dict[str, int] = {}
-        """Those whose record the rules may lack, with the number of that change."""
+        self._without_namespace: set[str] = set()
+        """The attached Instances that lost their network namespace when the machine was restarted."""
+        self._awaiting_rules: dict[str, int] = {}
+        """The Instances whose record the rules may lack, each with the number of its change."""
         self._unused: set[str] = set()
-        """Those in which nothing was allowed to start yet: without rules they are removed again."""
-        self._unnamed: set[str] = set()
+        """The Instances in which nothing was allowed to start yet.
+
+        If their rules cannot be loaded, their networks are removed.
+        """
+        self._stale_hosts: set[str] = set()
         """The namespaces whose hosts files lack a change."""
-        self._taking: dict[str, tuple[PortMapping, ...]] = {}
-        """The ports of those that are being attached."""
+        self._attaching: dict[str, tuple[PortMapping, ...]] = {}
+        """The host ports of the Instances that are being attached."""
         self._is_read = False
-        self._reading, self._ruling, self._naming = asyncio.Lock(), asyncio.Lock(), asyncio.Lock()
-        self._changes = self._ruled = 0
+        self._reading, self._rules_lock, self._naming = asyncio.Lock(), asyncio.Lock(), asyncio.Lock()
+        self._changes = self._changes_in_rules = 0
         """How often the records have changed, and how many of these changes the rules have."""
         self._reported: list[Attached] | None = None
         self._policy_update: asyncio.Task[None] | None = None
         self._early_update: asyncio.Task[None] | None = None
         self._refused: dict[str, list[str]] = {}
-        """Whom Instances did not reach lately, by their addresses."""
+        """The destinations that each Instance was refused lately, by the Instance's address."""
 
     def home(self, instance: str) -> Path:
         """Returns the directory of an Instance's network."""
@@ -282,13 +294,13 @@ class Networks:
         return record is not None and self._is_on_bridge(record)
 
     def refused(self, instance: str) -> str:
-        """Returns what to say of the connections that an Instance was refused lately; empty when there were none."""
+        """Returns a message about the connections that an Instance was refused lately; empty if there were none."""
         record = self._records.get(instance)
-        whom = self._refused.get(record.address, []) if record is not None and not record.reach else []
-        if not whom:
+        destinations = self._refused.get(record.address, []) if record is not None and not record.reach else []
+        if not destinations:
             return ""
-        others = f" and {len(whom) - REFUSED_NAMED} others" if len(whom) > REFUSED_NAMED else ""
-        return f"refused: {', '.join(whom[:REFUSED_NAMED])}{others}. {REACHED}"
+        others = f" and {len(destinations) - REFUSED_NAMED} others" if len(destinations) > REFUSED_NAMED else ""
+        return f"refused: {', '.join(destinations[:REFUSED_NAMED])}{others}. {REACHED}"
 
     def _is_on_bridge(self, record: _Record) -> bool:
         return record.interface == self._ways.name
@@ -301,7 +313,7 @@ class Networks:
         """
         async with self._locks[network.home.name]:
             await self._attach_if_missing(network)
-        if self._unruled and not self._taking:
+        if self._awaiting_rules and not self._attaching:
             self._early_update = asyncio.create_task(self._update_early(network.namespace))
 
     async def prepare(self, network: Network) -> None:
@@ -309,7 +321,7 @@ class Networks:
         instance = network.home.name
         async with self._locks[instance]:
             await self._attach_if_missing(network)
-            if instance in self._unruled and not self.is_shared(instance):
+            if instance in self._awaiting_rules and not self.is_shared(instance):
                 try:
                     await self._isolate()
                 except (VeilError, OSError):
@@ -335,18 +347,18 @@ class Networks:
         if record is not None and self._is_made(network.home / NAMESPACE):
             if network.reach is not None and self._is_on_bridge(record):
                 raise ContainerFailed("the instance's network has no firewall", hint="delete the instance")
-            now = msgspec.structs.replace(record, own=network.own, reach=network.reach or msgspec.UNSET)
-            if now != record:  # its namespace has another owner now, or its site other rules
-                await self._remember(network.home, now)
+            updated = msgspec.structs.replace(record, own=network.own, reach=network.reach or msgspec.UNSET)
+            if updated != record:  # its namespace has another owner now, or its site other rules
+                await self._remember(network.home, updated)
             return
         self._check(network)
-        self._taking[network.home.name] = network.ports
+        self._attaching[network.home.name] = network.ports
         try:
-            way = await self._way(network)
+            way = await self._choose_way(network)
             async with self._slots.taken(network.namespace, at_most_s=ATTACH_MAX_S):
                 await self._attach(network, way)
         finally:
-            del self._taking[network.home.name]
+            del self._attaching[network.home.name]
         self._unused.add(network.home.name)
 
     async def _update_early(self, namespace: str) -> None:
@@ -355,14 +367,14 @@ class Networks:
             await self._name(namespace)
 
     async def remove(self, instance: str) -> None:
-        """Removes an Instance's network. Nothing there = done. Raises ContainerFailed, NotFound."""
+        """Removes an Instance's network, if it has one. Raises ContainerFailed, NotFound."""
         home = self.home(instance)
         if not home.exists():
             return
         async with self._locks[instance]:
             await self._read()
             record = self._forget(instance)
-            with contextlib.suppress(VeilError):  # is told by the node's condition, and tried again by tend
+            with contextlib.suppress(VeilError):  # the node's condition reports it, and tend tries again
                 await self._isolate()
             await self._detach(home, record)
             await asyncio.to_thread(self._clear, home)
@@ -379,7 +391,7 @@ class Networks:
     async def narrow(self) -> None:
         """Loads the rules again, because NetworkPolicies have changed.
 
-        What cannot be done now is told by the node's condition, and done by :meth:`tend`.
+        If that fails, the node's condition reports it, and :meth:`tend` tries again.
         """
         await self._read()
         with contextlib.suppress(VeilError):
@@ -390,7 +402,7 @@ class Networks:
         self._policy_update = asyncio.create_task(self.narrow())
 
     async def tend(self) -> None:
-        """Put back what others remove of the rules."""
+        """Restores the rules whenever another program removes them, until it is cancelled."""
         with self._ways.isolation.watched() as removed:
             were_removed = False
             while True:
@@ -398,25 +410,27 @@ class Networks:
                 is_new = False
                 with contextlib.suppress(VeilError):
                     is_new = await self._isolate(anyway=True)
-                if is_new or not were_removed:  # also without a reason now and then; the node's own changes are none
+                if is_new or not were_removed:  # also at each periodic check, but not for the node's own changes
                     await self._ways.isolation.let_pass()
                 await self._learn_refused()
                 were_removed = await removed()
 
     async def _learn_refused(self) -> None:
-        """Sorted, so that the same ones make the same words."""
-        found: dict[str, list[str]] = {}
+        """Reads the refused connections from the firewall. They are sorted, so that the same ones give the same message."""
+        by_source: dict[str, list[str]] = {}
         with contextlib.suppress(VeilError):
-            for one in sorted(await self._ways.isolation.refused() if self._records else ()):
-                found.setdefault(one.source, []).append(f"{one.address}:{one.port}{'' if one.protocol == 'tcp' else '/udp'}")
-        self._refused = found
+            for refusal in sorted(await self._ways.isolation.refused() if self._records else ()):
+                by_source.setdefault(refusal.source, []).append(
+                    f"{refusal.address}:{refusal.port}{'' if refusal.protocol == 'tcp' else '/udp'}"
+                )
+        self._refused = by_source
 
     def instances(self) -> set[str]:
         """Returns the Instances that have a network directory here."""
         return {path.name for path in self._root.iterdir() if path.is_dir()} if self._root.is_dir() else set()
 
     def _check(self, network: Network) -> None:
-        published = {instance: record.ports for instance, record in self._records.items()} | self._taking
+        published = {instance: record.ports for instance, record in self._records.items()} | self._attaching
         taken = {
             (port.protocol, port.host_port)
             for instance, ports in published.items()
@@ -430,8 +444,8 @@ class Networks:
                     hint="use another hostPort, or antiAffinity, so that replicas go to different nodes",
                 )
 
-    async def _way(self, network: Network) -> Links | cni.Plugins:
-        """Raises ContainerFailed, NotFound for an Instance that could not be kept apart."""
+    async def _choose_way(self, network: Network) -> Links | cni.Plugins:
+        """Returns how to attach an Instance. Raises ContainerFailed, NotFound if it has to be isolated and cannot be."""
         try:
             if not self._ways.isolation.works:
                 await self._isolate()
@@ -445,24 +459,24 @@ class Networks:
     async def _isolate(self, *, anyway: bool = False) -> bool:
         """Brings the rules up to date; True if they were not. Callers that come meanwhile share the next update.
 
-        ``anyway``: also when nothing has changed here since.
+        ``anyway``: also if no record has changed since the last update.
         """
         wanted = self._changes
-        async with self._ruling:
-            if self._ruled >= wanted and self._ways.isolation.works and not anyway:
+        async with self._rules_lock:
+            if self._changes_in_rules >= wanted and self._ways.isolation.works and not anyway:
                 return False
             changes, attached = self._changes, self._attached()
             if attached != self._reported:
                 await asyncio.to_thread(self._tell, attached)
                 self._reported = attached
-            policies = {name: self._policies(name) for name in {one.namespace for one in attached}}
+            policies = {name: self._policies(name) for name in {member.namespace for member in attached}}
             is_new = await self._ways.isolation.put(attached, policies)
-            self._ruled = changes
-            self._unruled = {instance: change for instance, change in self._unruled.items() if change > changes}
+            self._changes_in_rules = changes
+            self._awaiting_rules = {instance: change for instance, change in self._awaiting_rules.items() if change > changes}
             return is_new
 
     def _attached(self) -> list[Attached]:
-        """Returns the attached Instances, without those of before the machine's last start."""
+        """Returns the attached Instances, except those that were attached before the machine's last start."""
         return [
             Attached(
                 interface="" if self._is_on_bridge(record) else record.interface,
@@ -480,11 +494,11 @@ class Networks:
                 network=str(self.home(instance) / NAMESPACE) if record.uplink else "",
             )
             for instance, record in self._records.items()
-            if instance not in self._unmade
+            if instance not in self._without_namespace
         ]
 
     async def _attach(self, network: Network, way: Links | cni.Plugins) -> None:
-        """What an attempt that was killed left is taken away first: nothing is attached twice."""
+        """Makes and attaches a network. It first removes what a killed attempt has left, so that nothing is attached twice."""
         home = network.home
         if home.exists():
             await self._detach(home, self._forget(home.name))
@@ -517,20 +531,20 @@ class Networks:
             raise
 
     async def _remember(self, home: Path, record: _Record) -> None:
-        """Raises OSError."""
+        """Writes an Instance's record, and notes that the rules and hosts files need an update. Raises OSError."""
         await asyncio.to_thread(_write, home / RECORD, msgspec.json.encode(record))
         self._records[home.name] = record
-        self._unnamed.add(record.namespace)
+        self._stale_hosts.add(record.namespace)
         self._changes += 1
-        self._unruled[home.name] = self._changes
+        self._awaiting_rules[home.name] = self._changes
 
     def _forget(self, instance: str) -> _Record | None:
         self._changes += 1
-        self._unmade.discard(instance)
+        self._without_namespace.discard(instance)
         self._unused.discard(instance)
-        self._unruled.pop(instance, None)
+        self._awaiting_rules.pop(instance, None)
         if (record := self._records.pop(instance, None)) is not None:
-            self._unnamed.add(record.namespace)
+            self._stale_hosts.add(record.namespace)
         return record
 
     async def _give_up(self, home: Path, ports: tuple[PortMapping, ...], way: Links | cni.Plugins) -> None:
@@ -548,24 +562,26 @@ class Networks:
         await way.detach(home.name, namespace if self._is_made(namespace) else None, ports, result)
 
     async def _read(self) -> None:
-        """What an agent before this one attached: once, before anything is attached here."""
+        """Loads the records of what an earlier agent attached. That happens once, before this agent attaches anything."""
         async with self._reading:
             if not self._is_read:
-                self._records, self._unmade = await asyncio.to_thread(self._load)
+                self._records, self._without_namespace = await asyncio.to_thread(self._load)
                 self._is_read, self._changes = True, self._changes + 1
-                self._unruled = dict.fromkeys(self._records, self._changes)  # that agent may have ended before it loaded them
-                self._unnamed |= {record.namespace for record in self._records.values()}
+                self._awaiting_rules = dict.fromkeys(
+                    self._records, self._changes
+                )  # that agent may have ended before it loaded them
+                self._stale_hosts |= {record.namespace for record in self._records.values()}
 
     def _load(self) -> tuple[dict[str, _Record], set[str]]:
         """Returns the records, and which of them have no namespace."""
-        found = {}
+        records = {}
         for instance in self.instances():
             path = self.home(instance) / RECORD
             try:
-                found[instance] = msgspec.json.decode(path.read_bytes(), type=_Record)
+                records[instance] = msgspec.json.decode(path.read_bytes(), type=_Record)
             except (OSError, msgspec.DecodeError):
                 continue  # killed before it was written: attached anew, or detached without it
-        return found, {instance for instance in found if not self._is_made(self.home(instance) / NAMESPACE)}
+        return records, {instance for instance in records if not self._is_made(self.home(instance) / NAMESPACE)}
 
     def _make(self, network: Network, way: Links | cni.Plugins) -> None:
         home, by_link = network.home, way is self._ways.links
@@ -574,12 +590,12 @@ class Networks:
             (home / LINKED).touch()
         (home / HOSTS).write_text(LOOPBACK_HOSTS)
         as_kubelet = network.pod_names is not None
-        asked = (
+        resolver_text = (
             names_conf(self._ways.gateway, network.namespace, own=network.own, as_kubelet=as_kubelet)
             if by_link
             else resolv_conf()
         )
-        (home / RESOLV).write_text(network.wishes.applied(asked))
+        (home / RESOLV).write_text(network.wishes.applied(resolver_text))
         (home / ALIASES).write_text(network.aliases)
         if network.pod_names is not None:
             (home / HOSTNAME).write_text(f"{network.pod_names.kernel}\n")
@@ -590,26 +606,26 @@ class Networks:
         shutil.rmtree(home, ignore_errors=True)
 
     async def _name(self, namespace: str) -> None:
-        """Has those of a namespace find each other. Callers that come meanwhile share the next update."""
+        """Updates the hosts files of a namespace's Instances. Callers that come meanwhile share the next update."""
         async with self._naming:
-            if namespace not in self._unnamed:
+            if namespace not in self._stale_hosts:
                 return
-            self._unnamed.remove(namespace)
+            self._stale_hosts.remove(namespace)
             neighbours = {instance: record for instance, record in self._records.items() if record.namespace == namespace}
             try:
                 await asyncio.to_thread(self._write_hosts, neighbours)
             except BaseException:
-                self._unnamed.add(namespace)
+                self._stale_hosts.add(namespace)
                 raise
 
     def _write_hosts(self, neighbours: Mapping[str, _Record]) -> None:
         """Writes the hosts files. The lines of the others are the same for all readers on links, and for all on the bridge."""
         fixed = {instance for instance in neighbours if (self.home(instance) / FIXED_HOSTS).exists()}
-        seen = {
+        lines_by_way = {
             on_bridge: {
-                instance: [host_line(one.address, name) for name in _called(one, on_bridge=on_bridge)]
-                for instance, one in neighbours.items()
-                if not one.uplink and instance not in fixed  # its host name may be that of a service
+                instance: [host_line(record.address, name) for name in _called(record, on_bridge=on_bridge)]
+                for instance, record in neighbours.items()
+                if not record.uplink and instance not in fixed  # its host name may be that of a service
             }
             for on_bridge in set(map(self._is_on_bridge, neighbours.values()))
         }
@@ -617,9 +633,11 @@ class Networks:
             if instance in fixed:
                 continue
             on_bridge = self._is_on_bridge(reader)
-            others = {} if reader.uplink else seen[on_bridge]
-            lines = [line for other, theirs in others.items() if other != instance for line in theirs]
-            lines += [host_line(reader.own_address, *_in_full(reader, name)) for name in _called(reader, on_bridge=on_bridge)]
+            others = {} if reader.uplink else lines_by_way[on_bridge]
+            lines = [line for other, other_lines in others.items() if other != instance for line in other_lines]
+            lines += [
+                host_line(reader.own_address, *_with_full_name(reader, name)) for name in _called(reader, on_bridge=on_bridge)
+            ]
             _rewrite_hosts(self.home(instance), "".join(sorted(lines)).encode(), aliases_first=bool(reader.uplink))
 
 
@@ -627,14 +645,21 @@ def _called(record: _Record, *, on_bridge: bool) -> list[str]:
     """Returns the names of an Instance in the hosts file of a reader that is ``on_bridge`` or has a link.
 
     A reader with a link asks its node for workloads' names, which lead to every node. An Instance of an earlier version that
-    lists ports for UDP is known here, too: nobody remembers which.
+    lists ports for UDP keeps that name here, because its record does not say which ports.
     """
-    asked = () if record.datagrams is True or on_bridge or record.uplink else record.names[1:2]
-    return [name for name in record.names if name not in asked and is_host_name(name) and not name.endswith(SERVICES_DOMAIN)]
+    left_to_resolver = () if record.datagrams is True or on_bridge or record.uplink else record.names[1:2]
+    return [
+        name
+        for name in record.names
+        if name not in left_to_resolver and is_host_name(name) and not name.endswith(SERVICES_DOMAIN)
+    ]
 
 
 def _rewrite_hosts(home: Path, lines: bytes, *, aliases_first: bool) -> None:
-    """The first line with the host name answers `hostname -f`. With an uplink, only the owner knows the domain."""
+    """Rewrites an Instance's hosts file in place.
+
+    The first line with the host name answers `hostname -f`. With an uplink, only the owner knows the domain.
+    """
     with contextlib.suppress(FileNotFoundError):  # earlier versions have none
         aliases = (home / ALIASES).read_bytes()
         lines = aliases + lines if aliases_first else lines + aliases
@@ -642,8 +667,12 @@ def _rewrite_hosts(home: Path, lines: bytes, *, aliases_first: bool) -> None:
         file.truncate(file.write(LOOPBACK_HOSTS.encode() + lines))
 
 
-def _in_full(record: _Record, name: str) -> tuple[str, ...]:
-    """A replica that is known by its number has its name as `hostname -f` says it first: programs make their peers' of it."""
+def _with_full_name(record: _Record, name: str) -> tuple[str, ...]:
+    """Returns the names for one line of the Instance's own hosts file.
+
+    A replica that is known by its number gets its full name first, as `hostname -f` prints it: programs derive their peers' names
+    from that.
+    """
     if name not in record.names[2:] or record.uplink:
         return (name,)
     if record.names[-1].endswith(SERVICES_DOMAIN):

@@ -40,5 +40,5 @@ class OwnBlock:
 
 def routes_into(network: IPv4Network, table: Path) -> list[Route]:
     """Returns the machine's routes that overlap ``network``, apart from those to single containers."""
-    found = (route for route in routes(table.read_text()) if route.to.overlaps(network))
-    return [route for route in found if route.to.num_addresses > 1 or not route.interface.startswith("veth")]
+    overlapping = (route for route in routes(table.read_text()) if route.to.overlaps(network))
+    return [route for route in overlapping if route.to.num_addresses > 1 or not route.interface.startswith("veth")]

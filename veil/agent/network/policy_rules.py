@@ -1,9 +1,9 @@
-"""Turns NetworkPolicies into rules of the firewall, for what Instances of one node say to each other and to the world. Pure.
+"""Turns NetworkPolicies into firewall rules for the traffic of one node's Instances, with each other and the world. Pure.
 
-Connections by a service's address do not come by here: the process that carries them asks the same policies. A rule lets a packet
-go on to where it would have been judged without policies; what none of them lets on is refused.
+Connections by a service's address do not pass these rules: the process that carries them asks the same policies. A rule lets a
+packet go on to where it would have been judged without policies; a packet that no rule matches is refused.
 
-What others have written is here as addresses, numbers and members of a Literal alone. So no word of theirs is in the rules.
+Only addresses, numbers and members of a Literal come from the policies. So no text that others have written gets into the rules.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
@@ -15,8 +15,10 @@ from veil.services.policies import SHUT, Policies
 from veil.wire.network_policies import OutsideNetwork, PolicyRule, PortRange, Rules
 
 RULES_MAX = 2048
-"""How many rules all namespaces of a node may have together. nft needs some four seconds for as many, and the square of it for
-more; other Instances wait."""
+"""How many rules all namespaces of a node may have together.
+
+nft needs some four seconds for as many, and its time grows with the square of the count. Other Instances wait meanwhile.
+"""
 
 ADDRESSES_A_RULE = 32
 """A rule with more addresses than this in its sets counts as several: they cost nft as much."""
@@ -26,7 +28,7 @@ Members = Mapping[str, list[IPv4Address]]
 
 
 class Narrowed(NamedTuple):
-    """Chains, and for which addresses they are: elements of verdict maps."""
+    """Holds the chains, and the elements of the verdict maps that say which addresses they apply to."""
 
     chains: str
     leaving: tuple[str, ...]
@@ -50,25 +52,25 @@ def narrowed(
 
     The operator's ``own`` namespaces come first where there is no room for the rules of all, then those with few rules.
     """
-    made: dict[str, list[_Chain]] = {}
+    chains_of: dict[str, list[_Chain]] = {}
     needs: dict[str, int] = {}
     for namespace in (name for name in spaces if policies.get(name)):
         try:
-            made[namespace], needs[namespace] = _read(spaces[namespace], policies[namespace], subnets)
+            chains_of[namespace], needs[namespace] = _read(spaces[namespace], policies[namespace], subnets)
         except LimitExceeded:
             needs[namespace] = RULES_MAX + 1
     room, closed = RULES_MAX, []
     for namespace in sorted(needs, key=lambda name: (name not in own, needs[name], name)):
         if needs[namespace] > room:
-            made[namespace], _ = _read(spaces[namespace], SHUT, subnets)
+            chains_of[namespace], _ = _read(spaces[namespace], SHUT, subnets)
             closed.append(namespace)
         else:
             room -= needs[namespace]
-    return _written([chain for namespace in sorted(made) for chain in made[namespace]], closed)
+    return _written([chain for namespace in sorted(chains_of) for chain in chains_of[namespace]], closed)
 
 
 def _written(chains: Iterable[_Chain], closed: Iterable[str]) -> Narrowed:
-    """Workloads with the same rules share a chain."""
+    """Returns the chains as text, with their verdict maps. Workloads with the same rules share a chain."""
     numbers: dict[tuple[str, ...], int] = {}
     leaving: list[str] = []
     entering: list[str] = []
@@ -82,7 +84,7 @@ def _written(chains: Iterable[_Chain], closed: Iterable[str]) -> Narrowed:
 
 
 def _read(members: Members, policies: Policies, subnets: Sequence[IPv4Network]) -> tuple[list[_Chain], int]:
-    """The chains of one namespace, and for how many rules they count. Raises LimitExceeded past RULES_MAX."""
+    """Returns the chains of one namespace, and for how many rules they count. Raises LimitExceeded past RULES_MAX."""
     chains: list[_Chain] = []
     count = 0
     for workload in sorted(members):
@@ -101,13 +103,13 @@ def _read(members: Members, policies: Policies, subnets: Sequence[IPv4Network]) 
 
 
 def _lines(rules: Rules, side: str, members: Members, subnets: Sequence[IPv4Network]) -> Iterator[tuple[str, int]]:
-    """Each with how many addresses it has. ``side`` is the other end's address in a packet."""
+    """Yields each line of a chain with its count of addresses. ``side`` names the other end's address in a packet."""
     for rule in rules or ():
         for other, addresses in _others(rule, side, members, subnets):
             if not rule.ports:
                 yield f"{other}return", addresses
             for protocol in ("TCP", "UDP"):
-                if ports := _merged(one for one in rule.ports if one.protocol == protocol):
+                if ports := _merged(port_range for port_range in rule.ports if port_range.protocol == protocol):
                     yield (
                         f"{other}meta l4proto {protocol.lower()} th dport {{ {', '.join(ports)} }} return",
                         addresses + len(ports),
@@ -115,7 +117,7 @@ def _lines(rules: Rules, side: str, members: Members, subnets: Sequence[IPv4Netw
 
 
 def _others(rule: PolicyRule, side: str, members: Members, subnets: Sequence[IPv4Network]) -> Iterator[tuple[str, int]]:
-    """Yields the matches for who may be the other end, each with its count of addresses."""
+    """Yields the matches for the permitted other ends, each with its count of addresses."""
     if rule.anybody:
         yield "", 0
         return
@@ -127,16 +129,16 @@ def _others(rule: PolicyRule, side: str, members: Members, subnets: Sequence[IPv
 
 
 def _outside(networks: Iterable[OutsideNetwork], subnets: Sequence[IPv4Network]) -> list[tuple[int, int]]:
-    """The addresses that are in one of them and in no Instance's ``subnets``, as ranges that do not meet."""
-    found: list[tuple[int, int]] = []
-    for one in networks:
-        first, end = _range(one.network)
-        for without in _joined(map(_range, (*subnets, *one.without))):
+    """Returns the addresses that are in one of ``networks`` and in none of ``subnets``, as ranges that do not touch."""
+    ranges: list[tuple[int, int]] = []
+    for outside in networks:
+        first, end = _range(outside.network)
+        for without in _joined(map(_range, (*subnets, *outside.without))):
             if without[0] > first:
-                found.append((first, min(end, without[0] - 1)))
+                ranges.append((first, min(end, without[0] - 1)))
             first = max(first, without[1] + 1)
-        found.append((first, end))
-    return _joined((first, last) for first, last in found if first <= last)
+        ranges.append((first, end))
+    return _joined((first, last) for first, last in ranges if first <= last)
 
 
 def _range(network: IPv4Network) -> tuple[int, int]:
@@ -144,16 +146,16 @@ def _range(network: IPv4Network) -> tuple[int, int]:
 
 
 def _merged(ranges: Iterable[PortRange]) -> list[str]:
-    joined = _joined((one.first, one.last) for one in ranges if one.first <= one.last)
+    joined = _joined((ports.first, ports.last) for ports in ranges if ports.first <= ports.last)
     return [f"{first}-{last}" if first < last else f"{first}" for first, last in joined]
 
 
 def _joined(ranges: Iterable[tuple[int, int]]) -> list[tuple[int, int]]:
     """Returns the same numbers in ascending ranges: nft takes no set whose parts overlap."""
-    found: list[tuple[int, int]] = []
+    joined: list[tuple[int, int]] = []
     for first, last in sorted(ranges):
-        if found and first <= found[-1][1] + 1:
-            found[-1] = found[-1][0], max(last, found[-1][1])
+        if joined and first <= joined[-1][1] + 1:
+            joined[-1] = joined[-1][0], max(last, joined[-1][1])
         else:
-            found.append((first, last))
-    return found
+            joined.append((first, last))
+    return joined

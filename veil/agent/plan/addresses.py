@@ -1,7 +1,7 @@
 """Tells programs their addresses (``status.podIP``, ``status.hostIP``), which are known once an Instance has its network.
 
-A plan has marks in their places, which are replaced when a container is made. One that was made with other addresses, before the
-machine was restarted, is made anew.
+A plan has marks in their places, which are replaced when a container is made. A container that was made with other addresses,
+before the machine was restarted, is made again.
 """
 
 from dataclasses import replace
@@ -13,14 +13,14 @@ LABEL = "veil.dev/addresses"
 """This label of a container holds the addresses that it was made with."""
 
 _OWN, _NODE = "\0own\0", "\0node\0"
-"""No variable and no argument can have such a sign."""
+"""These marks stand for the addresses. No real variable or argument can contain a NUL."""
 
 FIELDS = {"status.podIP": _OWN, "status.podIPs": _OWN, "status.hostIP": _NODE, "status.hostIPs": _NODE}
 """The downward API has these names for the addresses. There is one of each."""
 
 
 class Addresses(NamedTuple):
-    """The Instance's ``own`` address, and the one at which it sees its ``node``, which says nothing of where that is."""
+    """Holds the Instance's ``own`` address, and the one at which it sees its ``node``, which hides the node's real one."""
 
     own: str
     node: str

@@ -1,11 +1,11 @@
 """Fixes which build of its images a template runs: a tag can be pushed again between the starts of two replicas.
 
-The node that admits a template asks the registries once what its tags stand for. The digests go beside the template, where nobody
-reads them who does not read that, and each node fetches its images by them.
+The node that admits a template asks the registries once what its tags stand for. The digests are stored beside the template, so
+only its readers can read them, and each node fetches its images by them.
 
-Nodes that run replicas show themselves to a registry anyway. The one that admits a template is its owner's. So in a cluster that
-does not seal by default, it asks about a confidential template only where that brings a login, which names the owner anyway.
-Whatever is not found out here each node asks for itself.
+Nodes that run replicas show themselves to a registry anyway. The node that admits a template belongs to the template's owner. So
+in a cluster that does not seal by default, it asks about a confidential template only where the template has a login, which names
+the owner anyway. Each node resolves for itself the tags that are not resolved here.
 """
 
 import asyncio
@@ -53,7 +53,7 @@ class Builds:
     ) -> dict[str, str]:
         """Returns digests (``sha256:…``) by the images that ``template``, a valid one, names. Raises nothing.
 
-        ``contents``: those of the objects that it names. ``own``: it is of a namespace of this node's operator.
+        ``contents`` has the contents of the objects that it names. ``own``: it belongs to a namespace of this node's operator.
         ``known``: images for which no registry is asked. ``needs_login``: ask only registries for which it has a login.
         """
         if not self._runtime_pulls:
@@ -64,7 +64,9 @@ class Builds:
                 images = await self._runtime.images() if self._runtime is not None else ()
             loaded = {image.name for image in images if not image.pulled}
             wanted = {
-                image: reference for image, reference in _moving(template) if str(reference) not in loaded and image not in known
+                image: reference
+                for image, reference in _movable_images(template)
+                if str(reference) not in loaded and image not in known
             }
         except (VeilError, TimeoutError, KeyError, TypeError, ValueError, AttributeError) as error:
             log.warning("image tags cannot be resolved here, so each node resolves them itself: %s", error)
@@ -80,12 +82,12 @@ class Builds:
         return {image: task.result() for image, task in tasks.items() if task in done and task.result()}
 
     async def _ask(self, reference: ImageReference, logins: Logins, *, needs_login: bool, own: bool) -> str:
-        """What the tag stands for now; empty where that is not found out."""
+        """Returns the digest that the tag stands for now; empty if that cannot be found out."""
         try:
-            given = logins.find(reference.registry, reference.repository)
-            if needs_login and usable(given) is None:
+            template_login = logins.find(reference.registry, reference.repository)
+            if needs_login and usable(template_login) is None:
                 return ""
-            login = await asyncio.to_thread(self._registries.login, given, reference, trusted=own)
+            login = await asyncio.to_thread(self._registries.login, template_login, reference, trusted=own)
             async with self._registries.source(reference, login, trusted=own) as source:
                 return sha256((await source.root())[0])
         except VeilError as error:
@@ -103,11 +105,11 @@ def by_digest(template: Obj, images: Mapping[str, str]) -> Obj:
     new = dict(template)
     for kind in ("containers", "initContainers"):
         if images and kind in template:
-            new[kind] = [{**one, "image": _exactly(one, images)} for one in template[kind]]
+            new[kind] = [{**container, "image": _pinned_image(container, images)} for container in template[kind]]
     return new
 
 
-def _exactly(container: Obj, images: Mapping[str, str]) -> str:
+def _pinned_image(container: Obj, images: Mapping[str, str]) -> str:
     image = str(container["image"])
     if image in images and images[image].endswith(FROM_HOME):
         return f"{image.partition('@')[0]}@{images[image]}"
@@ -115,8 +117,8 @@ def _exactly(container: Obj, images: Mapping[str, str]) -> str:
     return f"{image}@{images[image]}" if follows else image
 
 
-def _moving(template: Obj) -> Iterable[tuple[str, ImageReference]]:
-    """The images whose tags a registry can move while replicas start."""
+def _movable_images(template: Obj) -> Iterable[tuple[str, ImageReference]]:
+    """Yields the images whose tags a registry can move while replicas start."""
     for container in (*template["containers"], *template.get("initContainers", ())):
         reference = parse_reference(container["image"])
         if not reference.digest and has_registry(reference) and container.get("imagePullPolicy") != PullPolicy.NEVER:

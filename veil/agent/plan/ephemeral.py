@@ -1,6 +1,6 @@
 """Plans a container that `kubectl debug` adds to a running Instance. Pure.
 
-It is planned as a further init container, so it passes the same checks and may use what the containers have together.
+It is planned as a further init container, so it passes the same checks and may use what the Instance's containers share.
 """
 
 from collections.abc import Callable

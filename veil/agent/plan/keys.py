@@ -34,7 +34,7 @@ PAUSE = "Pause"
 """The container of this name holds an Instance's shared process namespace. No template can have the name."""
 
 CONTAINER_PART_MAX_CHARS = 36
-"""What is left of containerd's 76 characters after the longest rest of an id."""
+"""How many of containerd's 76 characters are left for the container's name when the rest of the id is at its longest."""
 
 _PLAIN = re.compile(r"[A-Za-z0-9]+([._-][A-Za-z0-9]+)*", re.ASCII)
 _SIGNS = re.compile(r"[^A-Za-z0-9]+", re.ASCII)
@@ -57,27 +57,27 @@ class DesiredInstance:
     """The workload's uid, in hexadecimal: it names the directories that were made for it. Empty while the chain has not been
     read."""
     line: str = ""
-    """Ends the names of those directories' folders (:func:`veil.wire.claims.home_name`)."""
+    """The suffix of the names of those directories' folders (:func:`veil.wire.claims.home_name`)."""
     own: bool = False
-    """True if its namespace belongs to this node's operator, who may have of the machine what others are not given."""
+    """True if its namespace belongs to this node's operator, who may use parts of the machine that others may not."""
     reserved: bool = False
     """True while the Instance is promised and not bound yet: it is made ready, and nothing of it runs."""
     starts: bool = True
-    """True if anything of it may be started now. Where not, what runs goes on."""
+    """True if its containers may be started now. If not, those that run keep running."""
     claims: Mapping[str, ClaimDirectory] = field(default_factory=dict)
     """What the chain says of its PersistentVolumeClaims, by volume."""
     has_claims: bool = True
-    """True if the chain says that they are here, and free for it. Until then nothing of it is started."""
+    """True if the chain says that its claims are on this node, and free for it. Until then none of its containers is started."""
     keeps_claims: bool = False
-    """True if one of them waits for it to end: containers that it has may restart, as those of a pod do."""
+    """True if one of its claims waits for it to end. Its existing containers may then restart, as those of a pod do."""
     runs: bool = True
-    """True if it may run at all now. Where not it is stopped, and kept for when it may."""
+    """True if it may run at all now. If not, it is stopped, and kept until it may."""
     sealed_spec: Mapping[str, Any] | None = None
     """The template with the ConfigMaps and Secrets that were sealed with it, where ``spec`` has later ones."""
     awaits_objects: bool = False
     """True while a changed ConfigMap or Secret is on its way. Containers run on, and none starts."""
     lacks_key: bool = False
-    """True if one has lost a key that a variable needs. That has the same effect."""
+    """True if a ConfigMap or Secret has lost a key that a variable needs. Then, too, containers run on and none starts."""
     stop_s: int | None = None
     """The grace period of a Pod with ``once`` that is deleted or has failed. It ends for good, and keeps its status and logs."""
 
@@ -98,7 +98,7 @@ class GpuRequest(NamedTuple):
 
 
 def container_id(key: ReplicaKey, container: str) -> str:
-    """Returns the runtime's id: at most 76 characters, no two signs together.
+    """Returns the runtime's id: at most 76 characters, with no two punctuation marks in a row.
 
     A name that does not fit is cut and given a digest.
     """

@@ -31,12 +31,12 @@ HookAction = ExecAction | HttpAction | SleepAction
 
 def hook_of(container: Mapping[str, Any], hook: Hook) -> HookAction | None:
     """Returns a container's hook, or None. Raises KeyError, TypeError, ValueError for what admission would have refused."""
-    given = (container.get("lifecycle") or {}).get(hook.value)
-    if not given:
+    handler = (container.get("lifecycle") or {}).get(hook.value)
+    if not handler:
         return None
-    if "sleep" in given:
-        return SleepAction(int(given["sleep"]["seconds"]))
-    action = action_of(given, port_names(container))
+    if "sleep" in handler:
+        return SleepAction(int(handler["sleep"]["seconds"]))
+    action = action_of(handler, port_names(container))
     if not isinstance(action, ExecAction | HttpAction):
         raise ValueError(hook.value)
     return action

@@ -18,13 +18,13 @@ class OwnNames(NamedTuple):
     kernel: str
     """What `hostname` prints."""
     on_node: tuple[str, ...]
-    """Its node's resolver knows these: its own, its workload's, and others."""
+    """The names that its node's resolver knows: its own, its workload's, and others."""
     by_rules: PodNames | None
-    """None for a template without ``podRules``."""
+    """The names that ``podRules`` give it; None for a template without them."""
 
 
 def names_of(desired: DesiredInstance) -> OwnNames:
-    """Raises ValueError for a name that is none, InvalidInput for one that is too long."""
+    """Returns an Instance's names. Raises ValueError for an invalid name, InvalidInput for one that is too long."""
     template, workload = desired.spec, desired.workload
     instance, numbered = instance_name(workload, desired.key.generation, desired.key.replica), f"{workload}-{desired.key.replica}"
     pod = {NUMBER: numbered, OWN_NAME: workload}.get(str(template.get("identity")), instance)

@@ -37,16 +37,16 @@ class Network:
     aliases: str = ""
     """What its template adds to its hosts file: whole lines."""
     wishes: Wishes = NO_WISHES
-    """What it wants of how names are resolved."""
+    """Its wishes for how names are resolved."""
     shared: bool = False
     """True if several containers share the network."""
     by_runtime: bool = False
-    """True if the runtime makes it, for each container its own."""
+    """True if the runtime makes a network for each container."""
     reach: SiteLimit | None = None
     """The site's limit, for an Instance with a dataset."""
     uplink: Uplink | None = None
     pod_names: PodNames | None = None
-    """With these it has a kubelet's hosts, hostname and resolv.conf."""
+    """If these names are set, it gets the hosts, hostname and resolv.conf files that a kubelet writes."""
     alias: str = ""
     """What policies and other nodes call its workload, if the name is hidden."""
 
@@ -85,16 +85,16 @@ def network_of(
     uplink = _uplink_of(template)
     if home is None:
         return None
-    listed = [port for container in lasting(template) for port in container.get("ports") or ()]
-    asked = template.get("network", "none")
-    if template.get("hostNetwork", False) or (asked == "none" and not listed and uplink is None):
+    all_ports = [port for container in lasting(template) for port in container.get("ports") or ()]
+    mode = template.get("network", "none")
+    if template.get("hostNetwork", False) or (mode == "none" and not all_ports and uplink is None):
         return None
-    if asked not in ("none", "bridge"):
+    if mode not in ("none", "bridge"):
         raise ValueError("a network")
-    ports = tuple(_mapping(port) for port in listed if port.get("hostPort"))
+    ports = tuple(_mapping(port) for port in all_ports if port.get("hostPort"))
     shared = len(lasting(template)) > 1
     tcp, udp = (
-        tuple(sorted({int(port["containerPort"]) for port in listed if port.get("protocol", "TCP") == protocol}))
+        tuple(sorted({int(port["containerPort"]) for port in all_ports if port.get("protocol", "TCP") == protocol}))
         for protocol in ("TCP", "UDP")
     )
     return Network(
@@ -115,18 +115,18 @@ def network_of(
 
 
 def _uplink_of(template: Mapping[str, Any]) -> Uplink | None:
-    """Only the owner's node has validated the template."""
-    if (given := template.get("uplink")) is None:
+    """Returns the template's uplink, if any. It checks the fields again, because only the owner's node has validated them."""
+    if (uplink := template.get("uplink")) is None:
         return None
-    if datasets_of(template) or template.get("hostNetwork") or not 0 < len(given["networks"]) <= UPLINK_NETWORKS_MAX:
+    if datasets_of(template) or template.get("hostNetwork") or not 0 < len(uplink["networks"]) <= UPLINK_NETWORKS_MAX:
         raise ValueError("an uplink")
-    return Uplink(str(IPv4Address(given["address"])), tuple(str(IPv4Network(one)) for one in given["networks"]))
+    return Uplink(str(IPv4Address(uplink["address"])), tuple(str(IPv4Network(network)) for network in uplink["networks"]))
 
 
 def aliases_of(template: Mapping[str, Any]) -> str:
     """Returns ``hostAliases`` as lines of a hosts file, with the tabs that a kubelet writes. Raises KeyError, ValueError."""
-    given = template.get("hostAliases") or ()
-    return "".join(host_line(str(one["ip"]), *map(str, one["hostnames"])) for one in given).replace(" ", "\t")
+    aliases = template.get("hostAliases") or ()
+    return "".join(host_line(str(alias["ip"]), *map(str, alias["hostnames"])) for alias in aliases).replace(" ", "\t")
 
 
 def _mapping(port: Mapping[str, Any]) -> PortMapping:

@@ -19,7 +19,7 @@ SUCCESSES_DEFAULT = 1
 
 
 class Check(StrEnum):
-    """What a probe's answer is taken for; the values are the template's fields."""
+    """Says what a probe checks; the values are the template's fields."""
 
     STARTUP = "startupProbe"
     READINESS = "readinessProbe"
@@ -77,7 +77,7 @@ class Probe:
     period_s: int = PERIOD_DEFAULT_S
     timeout_s: int = TIMEOUT_DEFAULT_S
     successes: int = SUCCESSES_DEFAULT
-    """How many answers in a row make a verdict."""
+    """How many successes in a row make a verdict."""
     failures: int = FAILURES_DEFAULT
     grace_s: int | None = None
     """The grace period of the stop that the probe's failure causes; None = the Instance's."""
@@ -95,7 +95,7 @@ class ContainerHealth:
     """What is known of one run of a container. The default is that of one without probes."""
 
     begun: bool = True
-    """True if it has done what it does at its start (``postStart``)."""
+    """True once its ``postStart`` hook has ended, or if it has none."""
     started: bool = True
     ready: bool = True
     failed: StopCause | None = None

@@ -1,7 +1,7 @@
-"""Puts the ConfigMaps and Secrets that a template names in their places, as files and variables. Pure.
+"""Replaces a template's references to ConfigMaps and Secrets by their contents, as files and variables. Pure.
 
-What came sealed was validated by nobody but its author's node: a wrong form raises KeyError, TypeError, ValueError or
-AttributeError, as everything that reads a template does.
+Only its author's node has validated a sealed template. So a wrong form raises KeyError, TypeError, ValueError or AttributeError,
+as in all code that reads a template.
 """
 
 import json
@@ -28,12 +28,12 @@ _FIELDS = {
     "spec.nodeName": "$(VEIL_NODE)",
     **{field: f"$({field})" for field in addresses.FIELDS},
 }
-"""What ``fieldRef`` can name, by what the agent replaces in every container."""
+"""Maps each field that ``fieldRef`` can name to a reference that the agent replaces in every container."""
 
 
 def in_place(template: Obj, objects: Objects) -> Obj:
     """Returns ``template`` without references."""
-    if absent := [str(one) for one in missing(template, objects)]:
+    if absent := [str(reference) for reference in missing(template, objects)]:
         return {**template, MISSING: absent}
     new = {**template, "volumes": [_volume(volume, objects, template) for volume in template.get("volumes") or ()]}
     for kind in ("containers", "initContainers"):
@@ -47,8 +47,8 @@ def in_place(template: Obj, objects: Objects) -> Obj:
 def _volume(volume: Mapping[str, Any], objects: Objects, template: Obj) -> Obj:
     if claim := volume.get("persistentVolumeClaim"):
         read_only = {"readOnly": True} if claim.get("readOnly") else {}
-        found = objects[CLAIM][claim["claimName"]]
-        return {"name": volume["name"], "claim": {"name": claim["claimName"], **found, **read_only}}
+        claim_fields = objects[CLAIM][claim["claimName"]]
+        return {"name": volume["name"], "claim": {"name": claim["claimName"], **claim_fields, **read_only}}
     sources = (volume.get("projected") or {}).get("sources") or [volume]
     if not any(_named(source) or "downwardAPI" in source for source in sources):
         return dict(volume)
@@ -66,13 +66,13 @@ def _volume(volume: Mapping[str, Any], objects: Objects, template: Obj) -> Obj:
                 files["files"][str(item["path"])] = _own_text(field, template)
         modes |= {str(item["path"]): int(item["mode"]) for item in _items(source) if "mode" in item}
     kinds = ("projected", "configMap", "secret", "downwardAPI")
-    given: Obj = next((volume[kind] for kind in kinds if volume.get(kind)), {})
-    mode = {"defaultMode": given["defaultMode"]} if "defaultMode" in given else {}
+    settings: Obj = next((volume[kind] for kind in kinds if volume.get(kind)), {})
+    mode = {"defaultMode": settings["defaultMode"]} if "defaultMode" in settings else {}
     return {"name": volume["name"], "secret": {**files, **mode, **({"modes": modes} if modes else {})}}
 
 
 def _items(source: Mapping[str, Any]) -> list[Obj]:
-    """The files that a volume, or a part of a projected one, names one by one."""
+    """Returns the files that a volume, or a part of a projected one, names one by one."""
     return next((source[kind].get("items") or [] for kind in ("configMap", "secret", "downwardAPI") if source.get(kind)), [])
 
 
@@ -90,14 +90,14 @@ def _named(source: Mapping[str, Any]) -> ObjectReference | None:
 
 
 def _files(source: Mapping[str, Any], objects: Objects) -> Iterator[tuple[str, str, str]]:
-    """Path, form and content of each file."""
-    named = _named(source)
-    if named is None:
+    """Yields the path, form and content of each file."""
+    reference = _named(source)
+    if reference is None:
         return
-    found = objects.get(named.kind, {}).get(named.name, {})
-    given = source.get("configMap") or source.get("secret") or {}
-    wanted = {str(item["key"]): str(item["path"]) for item in given.get("items") or ()}
-    for form, contents in (("files", found.get("texts") or {}), ("binary", found.get("binary") or {})):
+    stored = objects.get(reference.kind, {}).get(reference.name, {})
+    settings = source.get("configMap") or source.get("secret") or {}
+    wanted = {str(item["key"]): str(item["path"]) for item in settings.get("items") or ()}
+    for form, contents in (("files", stored.get("texts") or {}), ("binary", stored.get("binary") or {})):
         for key, content in contents.items():
             if not wanted or key in wanted:
                 yield wanted.get(key, key), form, str(content)
@@ -125,7 +125,10 @@ def _container(container: Mapping[str, Any], objects: Objects, template: Obj) ->
 
 
 def _expanded_probes(container: Mapping[str, Any]) -> Obj:
-    """A kubelet gives a probe's command the values as they are written, and nothing for a ``valueFrom``."""
+    """Returns the ``exec`` probes with their commands expanded.
+
+    A kubelet gives a probe's command the values as they are written, and nothing for a ``valueFrom``.
+    """
     written = {str(entry["name"]): str(entry.get("value", "")) for entry in container.get("env") or ()}
     probes = {}
     for name in PROBES:
@@ -142,7 +145,7 @@ def _literal(text: str, template: Obj) -> str:
 
 
 def _value(entry: Mapping[str, Any], objects: Objects, template: Obj) -> str | None:
-    """None for an optional one that is not there."""
+    """Returns a variable's value; None for an optional one whose key is missing."""
     if "valueFrom" not in entry:
         return str(entry.get("value", ""))
     source = entry["valueFrom"]
@@ -152,10 +155,10 @@ def _value(entry: Mapping[str, Any], objects: Objects, template: Obj) -> str | N
         return _field(str(source["fieldRef"]["fieldPath"]), template)
     for field, kind in (("configMapKeyRef", "ConfigMap"), ("secretKeyRef", "Secret")):
         if field in source:
-            found = text_of(objects, kind, source[field])
-            if found is None and not source[field].get("optional", False):
+            text = text_of(objects, kind, source[field])
+            if text is None and not source[field].get("optional", False):
                 raise KeyError(f"{kind} {source[field]['name']} has no {source[field]['key']}")
-            return None if found is None else _literal(found, template)
+            return None if text is None else _literal(text, template)
     raise ValueError("valueFrom")
 
 
@@ -169,13 +172,16 @@ def _field(path: str, template: Obj) -> str:
 
 
 def _logins(template: Obj, volumes: list[Obj], objects: Objects) -> tuple[list[Obj], list[Obj]]:
-    """Secrets that hold logins become volumes, as a Workload's own do; a dot is in no volume's name."""
-    known, named, found = {volume["name"] for volume in volumes}, [], list(volumes)
+    """Returns the volumes and ``imagePullSecrets`` after Secrets with logins have become volumes, as a Workload's own are.
+
+    The new names have a dot, which no other volume's name has.
+    """
+    known, pull_secrets, all_volumes = {volume["name"] for volume in volumes}, [], list(volumes)
     for entry in template["imagePullSecrets"]:
         name = str(entry["name"])
         if name not in known:
             login = text_of(objects, "Secret", {"name": name, "key": LOGIN_KEY})
             name = f"login.{name}"
-            found.append({"name": name, "secret": {"files": {LOGIN_FILE: login or "{}"}}})
-        named.append({"name": name})
-    return found, named
+            all_volumes.append({"name": name, "secret": {"files": {LOGIN_FILE: login or "{}"}}})
+        pull_secrets.append({"name": name})
+    return all_volumes, pull_secrets

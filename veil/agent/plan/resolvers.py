@@ -1,7 +1,7 @@
 """Writes the resolv.conf of containers that have a network of their own.
 
-They ask their node or, on a shared bridge, the machine's own servers as far as these are reached from there.
-Source: Docker does the same for its default bridge.
+They ask their node. On a shared bridge they ask those of the machine's DNS servers that they can reach. Source: Docker does the
+same for its default bridge.
 """
 
 import logging
@@ -42,7 +42,7 @@ class Wishes:
     searched: tuple[str, ...] = ()
     options: tuple[str, ...] = ()
     alone: bool = False
-    """True if nothing else is to count (``dnsPolicy: None``)."""
+    """True if only these wishes count, and the node's own settings do not (``dnsPolicy: None``)."""
 
     def applied(self, text: str) -> str:
         """Returns ``text``, a resolv.conf, with these wishes; where both set an option, the template's counts."""
@@ -50,12 +50,14 @@ class Wishes:
             return text
         lines = [] if self.alone else [line.split() for line in text.splitlines()]
 
-        def said(word: str) -> list[str]:
+        def values_of(word: str) -> list[str]:
             return [value for line in lines if line[:1] == [word] for value in line[1:]]
 
-        searched = list(dict.fromkeys([*said("search"), *self.searched]))
-        options = {option.partition(":")[0]: option for option in [*said("options"), *self.options]}
-        parts = [f"nameserver {server}" for server in list(dict.fromkeys([*said("nameserver"), *self.servers]))[:SERVERS_MAX]]
+        searched = list(dict.fromkeys([*values_of("search"), *self.searched]))
+        options = {option.partition(":")[0]: option for option in [*values_of("options"), *self.options]}
+        parts = [
+            f"nameserver {server}" for server in list(dict.fromkeys([*values_of("nameserver"), *self.servers]))[:SERVERS_MAX]
+        ]
         parts += [f"search {' '.join(searched)}"] if searched else []
         parts += [f"options {' '.join(options.values())}"] if options else []
         return "".join(f"{part}\n" for part in parts)
@@ -66,11 +68,11 @@ NO_WISHES = Wishes()
 
 def wishes_of(template: Mapping[str, Any]) -> Wishes:
     """Returns a template's ``dnsConfig``. Raises KeyError, ValueError for what admission would have refused."""
-    given = template.get("dnsConfig") or {}
-    options = [(str(one["name"]), one.get("value")) for one in given.get("options") or ()]
+    config = template.get("dnsConfig") or {}
+    options = [(str(option["name"]), option.get("value")) for option in config.get("options") or ()]
     wishes = Wishes(
-        servers=tuple(str(ip_address(server)) for server in given.get("nameservers") or ()),
-        searched=tuple(map(str, given.get("searches") or ())),
+        servers=tuple(str(ip_address(server)) for server in config.get("nameservers") or ()),
+        searched=tuple(map(str, config.get("searches") or ())),
         options=tuple(name if value is None else f"{name}:{value}" for name, value in options),
         alone=template.get("dnsPolicy") == "None",
     )

@@ -1,6 +1,6 @@
 """Tells a program what its container asked for (``resourceFieldRef``): rounded up, in the unit that it names.
 
-Where the container asked for nothing, it is what the machine has, as in Kubernetes. A guest's machine is the share.
+Where the container asked for nothing, the answer is what the machine has, as in Kubernetes. For a guest it is the share.
 """
 
 import os
@@ -31,25 +31,25 @@ def asked(
 
     A request that is ``written`` for a container counts in place of what is reserved.
 
-    Raises InvalidInput for a unit that is none.
+    Raises InvalidInput for an invalid unit.
     """
-    whole = share or Figures(
+    machine = share or Figures(
         cpu_milli=1000 * len(os.sched_getaffinity(0)),
         memory_bytes=os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES"),
         disk_bytes=0,
         gpu_count=0,
     )
-    found = {}
+    answers = {}
     for name, resource, divisor, container in (match for value in values for match in _ASKED.findall(value)):
-        known = figures.get(container or own, ContainerResources())
+        reserved = figures.get(container or own, ContainerResources())
         if resource == "cpu":
-            amount, unit = known.cpu_milli or whole.cpu_milli, parse_cpu(divisor)
+            amount, unit = reserved.cpu_milli or machine.cpu_milli, parse_cpu(divisor)
         elif resource == "memory":
-            amount, unit = known.memory_bytes or whole.memory_bytes, parse_bytes(divisor)
+            amount, unit = reserved.memory_bytes or machine.memory_bytes, parse_bytes(divisor)
         else:
-            amount, unit = known.disk_bytes or whole.disk_bytes, parse_bytes(divisor)
+            amount, unit = reserved.disk_bytes or machine.disk_bytes, parse_bytes(divisor)
         if name.startswith("requests.") and (resources := (written or {}).get(container or own)) is not None:
             requested = {**resources.get("limits", {}), **resources.get("requests", {})}.get(resource, "0")
             amount = parse_cpu(requested) if resource == "cpu" else parse_bytes(requested)
-        found[name] = str(-(-amount // max(1, unit)))
-    return found
+        answers[name] = str(-(-amount // max(1, unit)))
+    return answers

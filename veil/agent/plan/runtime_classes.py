@@ -16,7 +16,7 @@ class RuntimeClasses:
 
     def find(self, asked: str) -> RuntimeClass | None:
         """Returns the class of that name, or the first one for ``""``; None where this node does not offer it."""
-        return next((one for one in self.offered or (PLAIN,) if asked in ("", one.name)), None)
+        return next((candidate for candidate in self.offered or (PLAIN,) if asked in ("", candidate.name)), None)
 
     @property
     def give_gpus(self) -> bool:
@@ -25,8 +25,8 @@ class RuntimeClasses:
 
     def overhead_bytes(self, selector: Mapping[str, str]) -> int:
         """Returns the extra memory for each container of a workload that selects nodes by ``selector``."""
-        asked = [one for one in self.offered if RUNTIME_LABEL + one.name in selector]
-        return (asked or self.offered or (PLAIN,))[0].overhead_bytes
+        selected = [candidate for candidate in self.offered if RUNTIME_LABEL + candidate.name in selector]
+        return (selected or self.offered or (PLAIN,))[0].overhead_bytes
 
 
 def not_offered(name: str) -> NotFound:

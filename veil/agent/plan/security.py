@@ -32,31 +32,33 @@ class Security(NamedTuple):
 
 
 def security_of(template: Mapping[str, Any], container: Mapping[str, Any]) -> Security:
-    """Returns a container's user, groups and capabilities; its own settings go before its template's.
+    """Returns a container's user, groups and capabilities; its own settings override its template's.
 
     Raises TypeError, ValueError, AttributeError.
     """
-    whole, own = template.get("securityContext") or {}, container.get("securityContext") or {}
-    said = {**whole, **own}
-    user = "" if "runAsUser" not in said else str(int(said["runAsUser"]))
-    if user and "runAsGroup" in said:
-        user += f":{int(said['runAsGroup'])}"
-    groups = [int(group) for group in whole.get("supplementalGroups") or ()]
-    if "fsGroup" in whole:
-        groups.append(int(whole["fsGroup"]))
-    return Security(user, tuple(groups), bool(said.get("runAsNonRoot", False)), _capabilities(own.get("capabilities") or {}))
+    pod_wide, own = template.get("securityContext") or {}, container.get("securityContext") or {}
+    merged = {**pod_wide, **own}
+    user = "" if "runAsUser" not in merged else str(int(merged["runAsUser"]))
+    if user and "runAsGroup" in merged:
+        user += f":{int(merged['runAsGroup'])}"
+    groups = [int(group) for group in pod_wide.get("supplementalGroups") or ()]
+    if "fsGroup" in pod_wide:
+        groups.append(int(pod_wide["fsGroup"]))
+    return Security(user, tuple(groups), bool(merged.get("runAsNonRoot", False)), _capabilities(own.get("capabilities") or {}))
 
 
 def sysctls_of(template: Mapping[str, Any]) -> dict[str, str]:
     """Returns the template's settings of the kernel. Raises KeyError, TypeError, ValueError."""
-    asked = {str(one["name"]): str(one["value"]) for one in (template.get("securityContext") or {}).get("sysctls") or ()}
-    if asked.keys() - SAFE_SYSCTLS:
+    sysctls = {
+        str(sysctl["name"]): str(sysctl["value"]) for sysctl in (template.get("securityContext") or {}).get("sysctls") or ()
+    }
+    if sysctls.keys() - SAFE_SYSCTLS:
         raise ValueError("a sysctl is not safe")
-    return asked
+    return sysctls
 
 
-def _capabilities(said: Mapping[str, Any]) -> tuple[str, ...] | None:
-    if not said:
+def _capabilities(settings: Mapping[str, Any]) -> tuple[str, ...] | None:
+    if not settings:
         return None
-    dropped, added = ({f"CAP_{name}" for name in said.get(kind) or ()} for kind in ("drop", "add"))
+    dropped, added = ({f"CAP_{name}" for name in settings.get(kind) or ()} for kind in ("drop", "add"))
     return tuple(name for name in CAPABILITIES if name in added or not {name, "CAP_ALL"} & dropped)

@@ -1,7 +1,7 @@
 """Turns a Workload's template into what the runtime is asked to create. Pure.
 
-A template that was sealed could be validated by nobody but its author's node, so everything is checked here as it is read: a
-wrong one is one Instance's failure, never the agent's.
+Only its author's node has validated a sealed template, so this module checks everything as it reads it. A wrong template makes
+one Instance fail, never the agent.
 """
 
 import hashlib
@@ -44,9 +44,9 @@ from veil.wire.needs import ContainerResources
 GRACE_DEFAULT_S = 30
 GRACE_MAX_S = 3600
 DATASET_GRACE_MAX_S = 30
-"""The longest grace period with a dataset: a container that is being stopped is not killed sooner by a withdrawal."""
+"""The longest grace period with a dataset. It is short because a withdrawn permission does not hasten a stop that has begun."""
 PIDS_MAX = 4096
-"""How many processes one container may have: enough for any server, not enough for a fork bomb to take the machine along."""
+"""How many processes one container may have: enough for any server, not enough for a fork bomb to bring the machine down."""
 
 
 class RestartPolicy(StrEnum):
@@ -75,7 +75,7 @@ class Planned:
     """True if the end of its log stands for the termination message of a failed run that wrote none."""
     init: bool = False
     sidecar: bool = False
-    """An init container that stays: the next one begins once it has started, and it ends after the others."""
+    """True for an init container that keeps running. The next one begins once it has started, and it ends after the others."""
     changes: Mapping[str, Any] = field(default_factory=dict)
     """How the template changes what the image does, where the Instance has a dataset (:mod:`veil.datasets.programs`)."""
 
@@ -96,9 +96,9 @@ class InstancePlan:
     restarts_max: int | None = None
     """How often a container that failed is started again; None for what the policy says."""
     failure_rules: tuple[Rule, ...] = ()
-    """Which failures are no tries, and which the last."""
+    """The podFailurePolicy's rules: which failures do not count as tries, and which are final."""
     deadline_s: int = 0
-    """How long it may take since its node began with it; 0 = as long as it likes."""
+    """How long it may take from the time at which its node began with it; 0 = no limit."""
     inits: tuple[Planned, ...] = ()
     """The init containers run one after the other, each to its end unless it is a sidecar, before the others are made."""
     volumes: tuple[Volume, ...] = ()
@@ -124,7 +124,7 @@ class InstancePlan:
     datasets: tuple[str, ...] = ()
     """The names of the datasets among its volumes."""
     of_the_machine: tuple[str, ...] = ()
-    """The fields by which it would get around the firewall."""
+    """The template's fields by which it would get around the firewall."""
     template: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)
     """The template, with what depends on the Instance's variables and name."""
 
@@ -209,7 +209,7 @@ class _Shared:
 
     @property
     def shares_in(self) -> Path | None:
-        """Where the runtime keeps what the containers share. A single one is spared these mounts."""
+        """Where the runtime keeps what the containers share. A single container is spared these mounts."""
         template = self.desired.spec
         has_several = len(template["containers"]) > 1 or template.get("initContainers")
         is_shared = template.get("shareProcessNamespace") or (POD_RULES in template and has_several)
@@ -238,8 +238,8 @@ def _plan(desired: DesiredInstance, surroundings: Surroundings) -> InstancePlan:
     template = variables.filled_template()
     containers, inits = template["containers"], template.get("initContainers") or []
     shared = _shared(replace(desired, spec=template), surroundings, variables)
-    mounted = {str(mount["name"]) for one in (*containers, *inits) for mount in one.get("volumeMounts") or ()}
-    secrets = [shared.volumes[str(named["name"])] for named in template.get("imagePullSecrets") or ()]
+    mounted = {str(mount["name"]) for container in (*containers, *inits) for mount in container.get("volumeMounts") or ()}
+    secrets = [shared.volumes[str(secret["name"])] for secret in template.get("imagePullSecrets") or ()]
     total = _total(list(shared.limits.values()))
     planned_inits = [_planned(init, shared) for init in inits]
     return InstancePlan(
@@ -250,7 +250,7 @@ def _plan(desired: DesiredInstance, surroundings: Surroundings) -> InstancePlan:
         restarts_max=None if template.get("backoffLimit") is None else int(template["backoffLimit"]),
         failure_rules=rules_of(template),
         deadline_s=int(template.get("activeDeadlineSeconds") or 0),
-        inits=tuple(replace(one, init=True, spec=replace(one.spec, ports=())) for one in planned_inits),
+        inits=tuple(replace(init, init=True, spec=replace(init.spec, ports=())) for init in planned_inits),
         volumes=tuple(volume for volume in shared.volumes.values() if volume.name in mounted),
         hosts=shared.hosts,
         network=shared.network,
@@ -279,7 +279,9 @@ def _check_names(desired: DesiredInstance, containers: Sequence[Mapping[str, Any
 
 def _shared(desired: DesiredInstance, surroundings: Surroundings, variables: InstanceVariables) -> _Shared:
     template, requested = desired.spec, desired.resources.containers
-    limits = {str(one["name"]): requested.get(str(one["name"]), ContainerResources()) for one in lasting(template)}
+    limits = {
+        str(container["name"]): requested.get(str(container["name"]), ContainerResources()) for container in lasting(template)
+    }
     volumes = volumes_of(
         template,
         surroundings.volumes_home,
@@ -340,8 +342,8 @@ def _total(limits: list[ContainerResources]) -> ContainerResources:
 def _digest(container: Mapping[str, Any], limits: ContainerResources, shared: _Shared) -> str:
     """Returns the digest of what a container is made from. The agent replaces a container whose label has another one.
 
-    Running containers carry the digest over an update of Veil, so the same template must give the same bytes for good. Hence
-    the order is fixed, and all after the first four parts count only where they are set: a new part goes last, in the same way.
+    Running containers carry the digest over an update of Veil, so the same template must give the same bytes for good. Hence the
+    order is fixed, and the parts after the first four count only where they are set: a new part goes last, in the same way.
     """
     template = shared.desired.spec
     where_set = [
@@ -358,7 +360,10 @@ def _digest(container: Mapping[str, Any], limits: ContainerResources, shared: _S
 
 
 def _without_gpus(variables: Mapping[str, str]) -> dict[str, str]:
-    """Overrides the template and the image. The node names the GPUs of a request later. A name with ``=`` would set it again."""
+    """Sets VISIBLE_GPUS to "void", whatever the template and the image say. The node names a request's GPUs later.
+
+    It drops variables whose name begins with VISIBLE_GPUS and ``=``, because they would set it again.
+    """
     return {name: value for name, value in variables.items() if not name.startswith(f"{VISIBLE_GPUS}=")} | {VISIBLE_GPUS: "void"}
 
 

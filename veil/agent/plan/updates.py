@@ -1,6 +1,7 @@
 """Plans an Instance whose ConfigMaps or Secrets have changed, so that no container restarts for it. Pure.
 
-Containers keep the digests of the sealed template. One that starts anyway is made again if its variables differ.
+Containers keep the digests of the sealed template. A container that starts for another reason is made again if its variables
+differ.
 """
 
 import hashlib

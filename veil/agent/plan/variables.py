@@ -13,7 +13,7 @@ from veil.manifest.kubernetes.pods import POD_RULES, expands_as_kubelet
 from veil.types import Figures, Obj
 
 OWN_FIELDS = "fields"
-"""A volume of files has here, by path, those that hold ``metadata.name``, ``metadata.namespace``, a request or a limit."""
+"""This field of a volume lists, by path, the files that hold ``metadata.name``, ``metadata.namespace``, a request or a limit."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,15 +29,17 @@ class InstanceVariables:
         """Returns all variables of a container. Its template cannot replace the three of Veil's own."""
         desired, template = self.desired, self.desired.spec
         own = {"VEIL_NODE": self.node, "VEIL_INSTANCE": self.names.on_node[0], "VEIL_NAMESPACE": desired.namespace}
-        usual = {"HOSTNAME": self.names.kernel}
-        given = [(str(entry["name"]), str(entry.get("value", ""))) for entry in container.get("env") or ()]
-        values, has_rules = [value for _, value in given], POD_RULES in template
+        defaults = {"HOSTNAME": self.names.kernel}
+        declared = [(str(entry["name"]), str(entry.get("value", ""))) for entry in container.get("env") or ()]
+        values, has_rules = [value for _, value in declared], POD_RULES in template
         known = self._resources(values, str(container["name"]))
-        known |= addresses.FIELDS | own | ({} if has_rules else usual)
+        known |= addresses.FIELDS | own | ({} if has_rules else defaults)
         if has_rules or "hostname" in template:
             known["metadata.name"] = self.names.pod
         index = {"JOB_COMPLETION_INDEX": str(desired.key.replica)} if ends(dict(template)) and not template.get("once") else {}
-        return usual | index | environment([*usual.items(), *given], known, as_kubelet=expands_as_kubelet(template)) | own
+        return (
+            defaults | index | environment([*defaults.items(), *declared], known, as_kubelet=expands_as_kubelet(template)) | own
+        )
 
     def filled_template(self) -> Obj:
         """Returns the template with a subPath for each subPathExpr, and with the files about the pod. Raises ValueError."""

@@ -1,6 +1,6 @@
 """Runs a container's ``lifecycle.postStart``, once in each run. The semantics are the kubelet's.
 
-Which runs have done it is in the journal. One that a node was killed in the middle of does it again.
+The journal records which runs have done it. If the node was killed during the hook, the hook runs again.
 """
 
 import asyncio
@@ -57,12 +57,12 @@ class AfterStart:
 
     async def _still_runs(self, container: Container) -> bool:
         try:
-            now: Container = await retrying(RuntimeUnavailable, first_s=AGAIN_S, most_s=AGAIN_S)(
+            current: Container = await retrying(RuntimeUnavailable, first_s=AGAIN_S, most_s=AGAIN_S)(
                 self._runtime.state, container.id
             )
         except NotFound:
             return False
-        return now.state is ContainerState.RUNNING and now.started_s == container.started_s
+        return current.state is ContainerState.RUNNING and current.started_s == container.started_s
 
 
 def _row(name: str) -> str:

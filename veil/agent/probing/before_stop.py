@@ -1,6 +1,6 @@
 """Runs a container's ``lifecycle.preStop`` before it is told to end, as a part of its grace period.
 
-It is known from the plans of this agent: a container whose Instance was given up while no agent ran ends without it.
+The agent knows the hooks only from its own plans. So a container whose Instance was given up while no agent ran ends without it.
 """
 
 import asyncio

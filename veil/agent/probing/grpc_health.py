@@ -1,7 +1,7 @@
-"""Asks a gRPC server once whether it serves. Asked over a socket that is there already, in a container's own network.
+"""Asks a gRPC server once whether it serves, over an existing socket in a container's own network.
 
-grpcio makes its own connections, and what it reads is parsed in the node's process by C code. One question needs a handful of
-frames, and of the answer nothing but one message: headers are neither compressed nor read.
+It does without grpcio, which makes its own connections, and parses what it reads by C code in the node's process. One question
+needs a handful of frames, and of the answer nothing but one message: headers are neither compressed nor read.
 
 Sources: RFC 9113 (frames of HTTP/2), RFC 7541 6.2.2 (literal headers), "GRPC Health Checking Protocol".
 """
@@ -26,9 +26,9 @@ _STREAM = 1
 
 
 async def serves(made: socket.socket, port: int, service: str) -> bool:
-    """True if the server at the other end of ``made``, which is connected, says that ``service`` (empty: all of it) does.
+    """True if the server behind the connected socket ``made`` says that ``service`` serves; empty means the whole server.
 
-    Raises OSError, ValueError for one that speaks something else.
+    Raises OSError, and ValueError for a server that speaks another protocol.
     """
     reader, writer = await asyncio.open_connection(sock=made)  # noqa: TID251 - a container's own network
     try:
@@ -41,7 +41,7 @@ async def serves(made: socket.socket, port: int, service: str) -> bool:
 
 
 def _question(port: int, service: str) -> bytes:
-    """HealthCheckRequest's only field is the name of the service."""
+    """Returns the bytes of the whole request. HealthCheckRequest's only field is the name of the service."""
     name = service.encode()
     message = b"\x0a" + _number(len(name)) + name if name else b""
     headers = {
@@ -65,8 +65,8 @@ def _question(port: int, service: str) -> bytes:
 
 
 async def _answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> bytes:
-    """The message of the answer; empty where an error came in its place."""
-    found, left = b"", ANSWER_MAX_BYTES
+    """Returns the message of the answer; empty if an error came in its place."""
+    body, left = b"", ANSWER_MAX_BYTES
     while left > 0:
         head = await reader.readexactly(9)
         size, kind, flags, stream = int.from_bytes(head[:3]), head[3], head[4], int.from_bytes(head[5:]) & 0x7FFFFFFF
@@ -76,11 +76,11 @@ async def _answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) ->
         if kind in (_SETTINGS, _PING) and not flags & _ACK:
             writer.write(_frame(kind, _ACK, 0, payload if kind == _PING else b""))
         if kind == _DATA and stream == _STREAM:
-            found += payload[1 : size - payload[0]] if flags & _PADDED and payload else payload
+            body += payload[1 : size - payload[0]] if flags & _PADDED and payload else payload
         ended = kind in (_DATA, _HEADERS) and stream == _STREAM and flags & _END_STREAM
-        if ended or kind in (_RST_STREAM, _GOAWAY) or (len(found) >= 5 and len(found) >= 5 + int.from_bytes(found[1:5])):
+        if ended or kind in (_RST_STREAM, _GOAWAY) or (len(body) >= 5 and len(body) >= 5 + int.from_bytes(body[1:5])):
             break
-    return found[5:]
+    return body[5:]
 
 
 def _frame(kind: int, flags: int, stream: int, payload: bytes) -> bytes:
@@ -88,11 +88,11 @@ def _frame(kind: int, flags: int, stream: int, payload: bytes) -> bytes:
 
 
 def _text(text: str) -> bytes:
-    """Not compressed. All are shorter than the 127 bytes from which on a length has two."""
+    """Encodes a header's name or value, uncompressed. All are shorter than 127 bytes, so the length takes one byte."""
     return bytes([len(text)]) + text.encode()
 
 
 def _number(value: int) -> bytes:
-    """Seven bits in each byte, the lowest first."""
+    """Encodes a varint: seven bits in each byte, the lowest first."""
     more = value >> 7
     return bytes([value & 0x7F | (0x80 if more else 0)]) + (_number(more) if more else b"")

@@ -33,35 +33,35 @@ class ProbeCaller(Protocol):
 
 
 class ProbeCalls:
-    """Asks through the runtime. ``address_of``: the address that the programs of a container are told to have."""
+    """Probes containers through the runtime. ``address_of`` returns the address that a container's programs know as their own."""
 
     def __init__(self, runtime: Runtime, address_of: Callable[[str], str] = lambda id: LOOPBACK) -> None:
         self._runtime = runtime
         self._address_of = address_of
 
     async def ask(self, id: str, action: Action, timeout_s: float) -> bool:
-        """True if the probe succeeded in time. Raises VeilError when the runtime could not have it asked."""
+        """True if the probe succeeded in time. Raises VeilError if the runtime could not carry the probe out."""
         if isinstance(action, ExecAction):
             return await self._exec(id, action, timeout_s)
-        named = "" if isinstance(action, GrpcAction) else action.host
-        for address in [named] if named else dict.fromkeys((self._address_of(id), LOOPBACK)):
-            made = await self._runtime.open_socket(id)  # how long that takes says nothing of the program
+        host = "" if isinstance(action, GrpcAction) else action.host
+        for address in [host] if host else dict.fromkeys((self._address_of(id), LOOPBACK)):
+            sock = await self._runtime.open_socket(id)  # how long that takes says nothing of the program
             try:
                 async with asyncio.timeout(timeout_s):
-                    return await self._ask_at(address, id, action, made)
+                    return await self._ask_at(address, id, action, sock)
             except (OSError, TimeoutError, aiohttp.ClientError, ValueError) as error:
                 if not isinstance(getattr(error, "os_error", error), ConnectionRefusedError):
                     return False
             finally:
-                made.close()
+                sock.close()
         return False
 
-    async def _ask_at(self, address: str, id: str, action: HttpAction | TcpAction | GrpcAction, made: socket.socket) -> bool:
-        """Raises what can go wrong."""
+    async def _ask_at(self, address: str, id: str, action: HttpAction | TcpAction | GrpcAction, sock: socket.socket) -> bool:
+        """Probes one address. It lets errors of the connection and the protocol through to its caller."""
         if isinstance(action, HttpAction):
-            return await self._http(address, id, action, made)
-        await asyncio.get_running_loop().sock_connect(made, (address, action.port))
-        return not isinstance(action, GrpcAction) or await serves(made, action.port, action.service)
+            return await self._http(address, id, action, sock)
+        await asyncio.get_running_loop().sock_connect(sock, (address, action.port))
+        return not isinstance(action, GrpcAction) or await serves(sock, action.port, action.service)
 
     async def _exec(self, id: str, action: ExecAction, timeout_s: float) -> bool:
         try:

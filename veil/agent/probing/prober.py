@@ -1,7 +1,7 @@
 """Probes the containers of this node, and remembers the result for each run.
 
-One task for each run of a container that has probes, or something to do at its start: it ends with the run. A run is known by
-when it began, so a container that is started again begins with a new health, and a new agent, which knows nothing, asks anew.
+Each run of a container that has probes or a postStart hook gets one task, which ends with the run. A run is known by its start
+time. So a restarted container begins with a new health, and a new agent, which knows nothing, probes again.
 """
 
 import asyncio
@@ -26,8 +26,11 @@ log = logging.getLogger(__name__)
 BEGINNING = ContainerHealth(begun=False, started=False, ready=False)
 
 EARLY_FIRST_S = 0.2
-"""Until a container has been up once it is also asked between two periods, after pauses that double from this one. Programs take
-a moment to open their ports: their clients would else wait for a period more, and a StatefulSet for one with each replica."""
+"""The first pause between early probes; it doubles each time.
+
+Until a container has been up once, it is also probed between two periods. Programs take a moment to open their ports. Without
+early probes their clients would wait one more period, and a StatefulSet one period for each replica.
+"""
 
 PROBES_AT_ONCE = 48
 """How many probes run at a time: after a restart of the agent all are due at once, and slow answers would look like failures."""
@@ -61,27 +64,27 @@ class ContainerProber:
 
         Returns the health of each container's present or last run, by name.
         """
-        there = {container.id: container for container in actual}
+        by_id = {container.id: container for container in actual}
         runs = self._runs.setdefault(key, {})
-        found: dict[str, ContainerHealth] = {}
-        for one in planned:
-            container, run = there.get(one.spec.id), runs.get(one.name)
+        healths: dict[str, ContainerHealth] = {}
+        for wanted in planned:
+            container, run = by_id.get(wanted.spec.id), runs.get(wanted.name)
             if run is not None and (container is None or container.started_s != run.container.started_s):
-                self._end(runs.pop(one.name))
+                self._end(runs.pop(wanted.name))
                 run = None
             if container is None:
                 continue
             if container.state is not ContainerState.RUNNING:
                 if run is not None:
                     self._end(run)
-            elif run is None and (one.probes or one.post_start):
-                is_due = one.post_start is not None and self._after_start.is_due(key, one.name, container)
-                run = runs[one.name] = _Run(key, container, one, BEGINNING if is_due else one.probes.at_start())
+            elif run is None and (wanted.probes or wanted.post_start):
+                is_due = wanted.post_start is not None and self._after_start.is_due(key, wanted.name, container)
+                run = runs[wanted.name] = _Run(key, container, wanted, BEGINNING if is_due else wanted.probes.at_start())
                 run.task = asyncio.get_running_loop().create_task(self._keep_asking(run), name=f"probes of {container.id}")
-            found[one.name] = run.health if run is not None else one.probes.at_start()
+            healths[wanted.name] = run.health if run is not None else wanted.probes.at_start()
         if not runs:
             del self._runs[key]
-        return found
+        return healths
 
     def forget(self, key: ReplicaKey) -> None:
         """Stops probing an Instance's containers."""
@@ -102,8 +105,10 @@ class ContainerProber:
         await kept_up(f"probes of {run.container.id}", lambda: self._ask(run))
 
     async def _ask(self, run: _Run) -> None:
-        """What it does at its start, the startup probe until it has succeeded, then the other two; all until one wants the run to
-        be stopped."""
+        """Runs the postStart hook, then the startup probe until it has succeeded, then the other two probes.
+
+        It ends when one of them wants the run to be stopped.
+        """
         if not run.health.begun and not await self._begin(run):
             return
         probes = run.planned.probes.by_check
@@ -126,7 +131,7 @@ class ContainerProber:
     async def _repeat(self, run: _Run, check: Check, probe: Probe) -> None:
         """Returns once a startup probe has succeeded, or when the run is to be stopped.
 
-        Of what is asked early a success alone counts: failures are counted by periods.
+        An early probe counts only if it succeeds: failures are counted once a period.
         """
         tally, is_early = ProbeTally(probe), False
         early_s = EARLY_FIRST_S if check is not Check.LIVENESS and probe.successes == 1 else math.inf
@@ -150,13 +155,13 @@ class ContainerProber:
             early_s *= 2 if is_early else 1
 
     async def _answer(self, run: _Run, check: Check, probe: Probe) -> bool | None:
-        """What cannot be asked has no answer: a runtime that is away or a disk that is full is no fault of the container."""
+        """Returns one probe's result; None if it cannot run. An absent runtime or a full disk is no fault of the container."""
         try:
             async with self._slots.taken(run.key.namespace_id, at_most_s=probe.timeout_s + RUNTIME_MAX_S):
                 return await self._caller.ask(run.container.id, probe.action, probe.timeout_s)
         except (VeilError, OSError) as error:
-            words = error.message if isinstance(error, VeilError) else error.strerror or ""
-            log.warning("%s: the %s cannot run: %s", run.container.id, check.words, words)
+            detail = error.message if isinstance(error, VeilError) else error.strerror or ""
+            log.warning("%s: the %s cannot run: %s", run.container.id, check.words, detail)
             return None
 
     def _conclude(self, run: _Run, check: Check, success: bool, probe: Probe) -> None:

@@ -1,4 +1,4 @@
-"""Removes the data that outlived its claims: a directory for each, in a folder of what it was made for."""
+"""Removes the data that has outlived its claims. Each claim has a directory, in a folder of the object that it was made for."""
 
 import logging
 from collections.abc import Iterable
@@ -32,8 +32,8 @@ class KeptData:
     """The directories of the claims that are bound to this node."""
 
     def besides(self, used: Iterable[Path]) -> "KeptData":
-        """Returns this with the directories that Instances have, whatever has become of their claims."""
-        paths = {f"{one.parent.name}/{one.name}" for one in used}
+        """Returns a copy that also keeps the directories that Instances use, even if their claims are gone."""
+        paths = {f"{directory.parent.name}/{directory.name}" for directory in used}
         return replace(self, homes=self.homes | {path.partition("/")[0] for path in paths}, expired=self.expired - paths)
 
 

@@ -22,8 +22,8 @@ def check_folder(
 ) -> None:
     """Raises NotFound for a dataset that no container may have now. Blocks. The owner reads the message, so it has no path."""
     if dataset.nfs:
-        around = {point: kind for point, kind in mounted() if dataset.path.is_relative_to(point)}
-        if not around or not around[max(around, key=lambda point: len(point.parts))].startswith("nfs"):
+        enclosing = {point: kind for point, kind in mounted() if dataset.path.is_relative_to(point)}
+        if not enclosing or not enclosing[max(enclosing, key=lambda point: len(point.parts))].startswith("nfs"):
             raise NotFound("its NFS export is not mounted", hint="mount it at the dataset's path")
         if not answers(dataset.path):
             raise NotFound("its NFS server does not answer", hint="check that the server runs")

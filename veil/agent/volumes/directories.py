@@ -3,7 +3,7 @@
 Below the node's directory each Instance has ``disk`` (emptyDir) and ``memory``, one tmpfs of its own for what must not reach a
 disk: configuration, secrets, emptyDir in memory. The tmpfs is as large as the Instance's memory figure, so one Instance cannot
 fill another's; what is written there counts for the container that writes it. After the machine was restarted it is made and
-filled anew. A path of the machine is mounted only if the node's operator listed exactly that path: nothing a container does
+filled again. A path of the machine is mounted only if the node's operator listed exactly that path: nothing a container does
 inside a mount can change where a listed path leads.
 """
 
@@ -107,9 +107,9 @@ class Volume:
     image_files: bool = False
     """True if a claim begins with what the first image has where it is mounted."""
     places: Mapping[str, bool] = field(default_factory=dict)
-    """Where containers have other volumes inside of it, as far as it is read-only."""
+    """The paths in a volume of files at which containers mount other volumes, each with whether it is a file."""
     parts: Mapping[str, Path] = field(default_factory=dict)
-    """Where the parts are mounted that containers have instead of the whole volume, by their paths in it."""
+    """The mount points of the parts that containers get instead of the whole volume, by their paths in it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,7 +133,7 @@ def volumes_of(
 ) -> dict[str, Volume]:
     """Returns the template's volumes by name; ``home`` is the Instance's directory, ``claims`` the one of its workload's data.
 
-    ``nfs`` says where the node has what an NFS server gives, as far as the Instance may have it.
+    ``nfs`` returns where the node has mounted an NFS export, if the Instance may have it.
 
     PersistentVolumeClaims that it names are those of ``namespace`` and ``line``, whatever it says. ``found`` has
     what the chain says of them.
@@ -141,27 +141,33 @@ def volumes_of(
     Raises KeyError, TypeError, ValueError, InvalidInput.
     """
     volumes: dict[str, Volume] = {}
-    mounts = [one for kind in ("containers", "initContainers") for one in template.get(kind) or ()]
+    mounts = [container for kind in ("containers", "initContainers") for container in template.get(kind) or ()]
     mounts = [mount for container in mounts for mount in container.get("volumeMounts") or () if mount.get("subPath")]
     group: Any = (template.get("securityContext") or {}).get("fsGroup") if POD_RULES in template else None
-    for given in template.get("volumes") or ():
-        name = str(given["name"])
-        (kind,) = [kind for kind in VolumeKind if kind.value in given]
-        what = given[kind.value]
-        in_memory = kind in (VolumeKind.CONFIG, VolumeKind.SECRET) or what.get("medium") == "Memory"
-        source = Path(what["path"]) if kind is VolumeKind.HOST_PATH else home / ("memory" if in_memory else "disk") / name
-        export = f"{what['server']}:{what['path']}" if kind is VolumeKind.NFS else ""
+    for entry in template.get("volumes") or ():
+        name = str(entry["name"])
+        (kind,) = [kind for kind in VolumeKind if kind.value in entry]
+        settings = entry[kind.value]
+        in_memory = kind in (VolumeKind.CONFIG, VolumeKind.SECRET) or settings.get("medium") == "Memory"
+        source = Path(settings["path"]) if kind is VolumeKind.HOST_PATH else home / ("memory" if in_memory else "disk") / name
+        export = f"{settings['server']}:{settings['path']}" if kind is VolumeKind.NFS else ""
         source = nfs(export) or NOWHERE if export else source
-        dataset = _dataset_name(what) if kind is VolumeKind.DATASET else ""
+        dataset = _dataset_name(settings) if kind is VolumeKind.DATASET else ""
         source = home / PARTS / f"{name}.dataset" if dataset else source
         if kind is VolumeKind.CLAIM:
-            source = _named_claim(claims, what, namespace, line) if "name" in what else claims / f"{name}-{replica}"
-        files = {str(file): str(content).encode() for file, content in (what.get("files") or {}).items()}
-        files |= {str(file): base64.b64decode(content) for file, content in (what.get("binary") or {}).items()}
+            source = _named_claim(claims, settings, namespace, line) if "name" in settings else claims / f"{name}-{replica}"
+        files = {str(file): str(content).encode() for file, content in (settings.get("files") or {}).items()}
+        files |= {str(file): base64.b64decode(content) for file, content in (settings.get("binary") or {}).items()}
         parts = [part for file in files for part in file.split("/")]
         if name in volumes or "/" in name or any(part in ("", ".", "..") for part in (name, *parts)):
             raise ValueError("the name of a volume or file is invalid")
-        size = what.get("size") if kind is VolumeKind.CLAIM else what.get("sizeLimit") if kind is VolumeKind.EMPTY_DIR else None
+        size = (
+            settings.get("size")
+            if kind is VolumeKind.CLAIM
+            else settings.get("sizeLimit")
+            if kind is VolumeKind.EMPTY_DIR
+            else None
+        )
         limit = 0 if size is None else parse_bytes(size)
         if kind is VolumeKind.CLAIM and (directory := (found or {}).get(name)):
             source, limit = claims.parent / directory.path, max(limit, directory.size_bytes)
@@ -175,35 +181,36 @@ def volumes_of(
             files=files,
             in_memory=in_memory,
             limit_bytes=limit,
-            file_mode=int(what.get("defaultMode", KUBELET_FILE_MODE if POD_RULES in template else FILE_MODE)) & 0o777 | readable,
-            file_modes={str(file): int(mode) & 0o777 | readable for file, mode in (what.get("modes") or {}).items()},
+            file_mode=int(settings.get("defaultMode", KUBELET_FILE_MODE if POD_RULES in template else FILE_MODE)) & 0o777
+            | readable,
+            file_modes={str(file): int(mode) & 0o777 | readable for file, mode in (settings.get("modes") or {}).items()},
             file_group=int(group) if has_group else None,
-            read_only=is_of_files or bool(dataset) or bool(what.get("readOnly", False)),
+            read_only=is_of_files or bool(dataset) or bool(settings.get("readOnly", False)),
             export=export,
             dataset=dataset,
-            must_be=str(what.get("type", "")).removesuffix("OrCreate") if kind is VolumeKind.HOST_PATH else "",
-            image_files=kind is VolumeKind.CLAIM and bool(what.get("imageFiles", False)),
+            must_be=str(settings.get("type", "")).removesuffix("OrCreate") if kind is VolumeKind.HOST_PATH else "",
+            image_files=kind is VolumeKind.CLAIM and bool(settings.get("imageFiles", False)),
             places=_places_in(template, name) if is_of_files or kind is VolumeKind.SECRET else {},
             parts={} if files else _parts(home, name, [str(mount["subPath"]) for mount in mounts if mount["name"] == name]),
         )
     return volumes
 
 
-def _dataset_name(what: Mapping[str, Any]) -> str:
-    """Raises KeyError, ValueError."""
-    if what.keys() - {"name", "readOnly"} or not re.fullmatch(DATASET_NAME, name := str(what["name"])):
+def _dataset_name(settings: Mapping[str, Any]) -> str:
+    """Returns the name of the dataset that a volume's fields give. Raises KeyError, ValueError."""
+    if settings.keys() - {"name", "readOnly"} or not re.fullmatch(DATASET_NAME, name := str(settings["name"])):
         raise ValueError("a dataset is invalid")
     return name
 
 
 def _parts(home: Path, volume: str, paths: Iterable[str]) -> dict[str, Path]:
-    """A mount point for each."""
+    """Returns a mount point for each subPath of a volume."""
     return {path: home / PARTS / f"{volume}-{sha256('/'.join(parts_of(path)).encode()).hex()[:16]}" for path in paths}
 
 
-def _named_claim(claims: Path, what: Mapping[str, Any], namespace: str, line: str) -> Path:
-    """The directory of a PersistentVolumeClaim, beside those of workloads."""
-    return claims.with_name(home_name(object_id(namespace, str(what["name"])), UUID(str(what["uid"])).hex, line)) / "data"
+def _named_claim(claims: Path, settings: Mapping[str, Any], namespace: str, line: str) -> Path:
+    """Returns the directory of a PersistentVolumeClaim, which lies beside those of workloads."""
+    return claims.with_name(home_name(object_id(namespace, str(settings["name"])), UUID(str(settings["uid"])).hex, line)) / "data"
 
 
 @dataclass(frozen=True, slots=True)
@@ -224,19 +231,19 @@ class HostsFile:
 def mounts_of(container: Mapping[str, Any], volumes: Mapping[str, Volume]) -> tuple[Mount, ...]:
     """Returns the mounts of a container's volumes, the outer before the inner. Raises KeyError, TypeError, ValueError."""
     mounts = []
-    for given in container.get("volumeMounts") or ():
-        volume, path = volumes[str(given["name"])], str(given["mountPath"])
+    for entry in container.get("volumeMounts") or ():
+        volume, path = volumes[str(entry["name"])], str(entry["mountPath"])
         if not path.startswith("/") or ".." in path.split("/"):
             raise ValueError("a mountPath is invalid")
-        read_only = bool(given.get("readOnly", False)) or volume.read_only
+        read_only = bool(entry.get("readOnly", False)) or volume.read_only
         source = volume.source
-        if sub_path := str(given.get("subPath", "")):
+        if sub_path := str(entry.get("subPath", "")):
             if volume.files and not any(file == sub_path or file.startswith(f"{sub_path}/") for file in volume.files):
                 raise ValueError("a subPath is invalid")
             source = source / sub_path if volume.files else volume.parts[sub_path]
-        follows = given.get("mountPropagation", "None") == "HostToContainer"
-        begins = volume.image_files and not sub_path
-        mounts.append(Mount(source=source, destination=path, read_only=read_only, follows=follows, image_files=begins))
+        follows = entry.get("mountPropagation", "None") == "HostToContainer"
+        has_image_files = volume.image_files and not sub_path
+        mounts.append(Mount(source=source, destination=path, read_only=read_only, follows=follows, image_files=has_image_files))
     return tuple(sorted(mounts, key=lambda mount: mount.destination))
 
 
@@ -265,7 +272,7 @@ class Volumes:
         self._bind = bind
         self._lock = Lock()
         self._instances = ThreadLocks()
-        """Only its own lock is held while an Instance's files are removed: it may have left millions."""
+        """Each Instance has a lock. Only that one is held while its files are removed, because it may have left millions."""
 
     def home(self, instance: str) -> Path:
         """Returns where an Instance's volumes are."""
@@ -291,7 +298,7 @@ class Volumes:
         self._root.mkdir(parents=True, exist_ok=True, mode=0o700)
         volumes = tuple(volumes)
         for volume in [volume for volume in volumes if volume.kind is VolumeKind.NFS]:
-            self._check(volume)  # before the lock: nobody else waits for a silent server
+            self._check(volume)  # before the lock, so that no other Instance waits for a silent server
         with self._instances[instance], self._lock:
             for volume in [volume for volume in volumes if volume.kind is VolumeKind.CLAIM]:
                 try:
@@ -301,7 +308,10 @@ class Volumes:
             self._prepare(instance, volumes, memory_bytes)
 
     def refresh(self, instance: str, volumes: Iterable[Volume]) -> None:
-        """Gives exactly their present files to the secrets that :meth:`prepare` has made. Raises OSError."""
+        """Updates the secret volumes that :meth:`prepare` has made, so that they hold exactly their present files.
+
+        Raises OSError.
+        """
         with self._instances[instance]:
             for volume in volumes:
                 if volume.kind is not VolumeKind.SECRET or not volume.source.is_dir():
@@ -340,13 +350,13 @@ class Volumes:
             mount_part(volume.source, path, point, self._bind)
 
     def remove(self, instance: str, *, for_good: bool = False) -> None:
-        """Removes an Instance's volumes, and ``for_good`` all that it has on the guests' file system. Nothing there = done."""
+        """Removes an Instance's volumes, if it has any. With ``for_good`` also all that it has on the guests' file system."""
         home = self.home(instance)
         with self._instances[instance]:
             if home.exists():
                 with self._lock:
                     self._unmake_memory(home)
-                    forget_parts(home / PARTS)  # with what is in one it would be data that stays
+                    forget_parts(home / PARTS)  # first, or the tree's removal would delete data that has to stay
                 if (folder := self.guest_folder(instance)) is not None:
                     folder.clear()
                 remove_tree(home)
@@ -387,7 +397,7 @@ class Volumes:
         point = self.home(instance) / "memory"
         point.mkdir(parents=True, exist_ok=True, mode=0o700)
         marker = point / ".mounted"
-        if not marker.exists():  # inside the file system: gone with it
+        if not marker.exists():  # the marker lies in the tmpfs, and so vanishes with it
             self._make_memory(point, memory_bytes or MEMORY_DEFAULT_BYTES)
             marker.touch()
 
@@ -404,20 +414,20 @@ def _write(path: Path, content: bytes, mode: int) -> None:
 
 def _places_in(template: Mapping[str, Any], name: str) -> dict[str, bool]:
     """Returns the paths below the volume ``name`` at which containers mount others, and whether each is a file."""
-    found: dict[str, bool] = {}
+    places: dict[str, bool] = {}
     files = {volume["name"]: _files_of(volume) for volume in template.get("volumes") or ()}
-    for container in (one for kind in ("initContainers", "containers") for one in template.get(kind) or ()):
-        mounts = [(PurePosixPath(one["mountPath"]), one) for one in container.get("volumeMounts") or ()]
-        outer = [path for path, one in mounts if one["name"] == name and not one.get("subPath")]
-        for path, one in mounts:
-            for around in outer:
-                if path != around and path.is_relative_to(around) and ".." not in path.parts:
-                    found[str(path.relative_to(around))] = one.get("subPath") in files.get(one["name"], ())
-    return found
+    for container in (entry for kind in ("initContainers", "containers") for entry in template.get(kind) or ()):
+        mounts = [(PurePosixPath(mount["mountPath"]), mount) for mount in container.get("volumeMounts") or ()]
+        outer = [path for path, mount in mounts if mount["name"] == name and not mount.get("subPath")]
+        for path, mount in mounts:
+            for outer_path in outer:
+                if path != outer_path and path.is_relative_to(outer_path) and ".." not in path.parts:
+                    places[str(path.relative_to(outer_path))] = mount.get("subPath") in files.get(mount["name"], ())
+    return places
 
 
 def _fill(volume: Volume) -> None:
-    """Writes a volume's files, and the mount points of inner volumes: a runtime cannot where the outer one is read-only.
+    """Writes a volume's files, and the mount points of inner volumes, which a runtime cannot make in a read-only volume.
 
     A mount point that was replaced would lose its mount. Blocks. Raises OSError.
     """
@@ -432,5 +442,5 @@ def _fill(volume: Volume) -> None:
 
 
 def _files_of(volume: Mapping[str, Any]) -> set[str]:
-    given = volume.get("config") or volume.get("secret") or {}
-    return {*(given.get("files") or ()), *(given.get("binary") or ())}
+    settings = volume.get("config") or volume.get("secret") or {}
+    return {*(settings.get("files") or ()), *(settings.get("binary") or ())}
