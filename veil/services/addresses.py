@@ -13,8 +13,7 @@ from ipaddress import IPv4Address
 from veil.manifest.network.service_addresses import POOL as POOL
 
 NAMES_PORT = 7953
-"""The firewall leads questions for names from port 53 of the node's end of each link to this port: 53 may be another
-program's."""
+"""The firewall redirects DNS queries from port 53 of the node's end of each link to this port: another program may have 53."""
 
 SERVICES_PORT = 7954
 """The firewall leads connections to an address of POOL to this port of the node's end of each link."""
@@ -30,7 +29,7 @@ class AddressBook:
         self.addresses = addresses
         self._taken = set(addresses.values())
         self._names: dict[str, list[str]] = {}
-        """All that has an address, by its service."""
+        """The names that have an address, by their service."""
         for name in addresses:
             self._names.setdefault(_service_of(name), []).append(name)
 
@@ -63,7 +62,7 @@ def usual(service: str) -> str:
 
 
 def _free(service: str, taken: set[str]) -> str:
-    """Returns a free address from the service's own place on, so that it is mostly the same one after everything was lost."""
+    """Returns the first free address from the service's hash on, so that it mostly gets the same one after all state was lost."""
     start = int.from_bytes(hashlib.sha256(service.encode()).digest()[:8])
     while (address := str(_at(start))) in taken:
         start += 1

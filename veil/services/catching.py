@@ -50,8 +50,8 @@ async def catch_all(namespace: Path, uplink: Uplink) -> None:
 
 
 def _catching(table: str, address: str, networks: Iterable[str]) -> str:
-    listed = ", ".join(map(str, collapse_addresses(map(IPv4Network, networks))))
-    caught = f"ip daddr {{ {listed} }} ip daddr != {IPv4Address(address)} ip daddr != 127.0.0.0/8"
+    ranges = ", ".join(map(str, collapse_addresses(map(IPv4Network, networks))))
+    caught = f"ip daddr {{ {ranges} }} ip daddr != {IPv4Address(address)} ip daddr != 127.0.0.0/8"
     return f"""\
 table ip {table} {{
   chain catching {{

@@ -17,16 +17,16 @@ def differences(before: Sequence[V], after: Sequence[V], key: Callable[[V], K]) 
 
     No table may have a key twice. If a table is not sorted by key, the result can include unchanged rows.
     """
-    found: dict[K, V | None] = {}
+    changes: dict[K, V | None] = {}
     left = right = 0
     while (old := before[left : left + STEP_ROWS]) and (new := after[right : right + STEP_ROWS]):
         same = len(old) if old == new else next(compress(count(), map(ne, old, new)), min(len(old), len(new)))
         if same:
             left, right = left + same, right + same
         elif key(old[0]) <= key(new[0]):
-            found.setdefault(key(old[0]), None)
+            changes.setdefault(key(old[0]), None)
             left += 1
         else:
-            found[key(new[0])] = new[0]
+            changes[key(new[0])] = new[0]
             right += 1
-    return {**dict.fromkeys(map(key, before[left:])), **found, **{key(row): row for row in after[right:]}}
+    return {**dict.fromkeys(map(key, before[left:])), **changes, **{key(row): row for row in after[right:]}}

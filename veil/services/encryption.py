@@ -1,7 +1,7 @@
 """Sets up TLS between nodes without any authority: each end's key is its peer ID, which the registry has.
 
-A node shows a certificate that it has signed itself. Nothing in it counts but the key, of which TLS proves that the other end has
-it. Who connects says who it is afterwards, in a signed message (:mod:`veil.services.tickets`).
+A node shows a certificate that it has signed itself. Only the key in it counts, and TLS proves that the other end has that key.
+The connecting node identifies itself afterwards, in a signed message (:mod:`veil.services.tickets`).
 
 All certificates have the same bytes around key and signature, so none is parsed: a library for X.509 would take a sixth of this
 process's memory. Source: RFC 8446, RFC 8410, RFC 5280.

@@ -35,7 +35,7 @@ class GatewaySupervisor(CarrierSupervisor):
 
     @property
     def gateway(self) -> GatewayState:
-        """What the gateway was told last, also by a node before this one."""
+        """The state that was last written for the gateway, even if an earlier process of the node wrote it."""
         return self._state.gateway
 
     def open(self, sites: Iterable[Site], certificates: Iterable[Certificate], ports: tuple[int, int]) -> None:

@@ -1,8 +1,8 @@
 """Offers a rendezvous at this node's port: for two nodes that cannot dial each other, or one that this node cannot dial.
 
-A node that cannot be dialled keeps some connections waiting here. When the other one comes, their bytes are passed on: what they
-say is TLS from end to end, and this node learns who talks with whom, when and how much. Both show a token that this node has
-made, which tells nobody else anything.
+A node that cannot be dialled keeps some connections waiting here. When the other node comes, this node passes their bytes on. The
+traffic is TLS from end to end, so this node learns only who talks with whom, when and how much. Both show a token that this node
+has made, which only this node can read.
 """
 
 import asyncio
@@ -25,7 +25,7 @@ from veil.wire.signed import Signed, open_signed, sign
 log = logging.getLogger(__name__)
 
 WAITS, COMES = b"w", b"c"
-"""The first byte of a connection that leads to a meeting; one of TLS begins with 0x16."""
+"""A connection for a meeting begins with one of these bytes. A TLS connection begins with 0x16."""
 
 TOKEN_S = 7200
 """How long a token holds; a node asks for a new one after half of that."""
@@ -105,7 +105,7 @@ class Meetings:
         return await self._next((self._identity.peer_id, waiter))
 
     def close(self) -> None:
-        """Closes the waiting connections, whose nodes go elsewhere; what is passed on goes on."""
+        """Closes the waiting connections, whose nodes then go elsewhere. Connections that are being passed on stay open."""
         for waiting in self._waiting.values():
             for connection in waiting:
                 connection.close()
@@ -117,7 +117,7 @@ class Meetings:
             if not future.done():
                 future.set_result(connection)
                 return
-        self._waiting = {of: kept for of, waiting in self._waiting.items() if (kept := _alive(waiting))}
+        self._waiting = {other_pair: kept for other_pair, waiting in self._waiting.items() if (kept := _alive(waiting))}
         if sum(len(waiting) for (_, waiter), waiting in self._waiting.items() if waiter == pair[1]) >= WAITING_MAX:
             raise LimitExceeded(f"WAITING_MAX={WAITING_MAX} connections of {peer_id_text(pair[1])} wait here")
         self._waiting.setdefault(pair, deque()).append(connection)
@@ -172,10 +172,10 @@ async def _read_greeting(connection: socket.socket) -> tuple[bytes, bytes]:
 
 async def _read(connection: socket.socket, size: int) -> bytes:
     """Reads exactly ``size`` bytes, and nothing of what follows."""
-    loop, said = asyncio.get_running_loop(), b""
-    while len(said) < size:
-        more = await loop.sock_recv(connection, size - len(said))
+    loop, data = asyncio.get_running_loop(), b""
+    while len(data) < size:
+        more = await loop.sock_recv(connection, size - len(data))
         if not more:
             raise EOFError("the connection ended during the greeting")
-        said += more
-    return said
+        data += more
+    return data

@@ -21,16 +21,18 @@ log = logging.getLogger(__name__)
 SPACES_REMEMBERED = 256
 
 SOMEWHERE = "0.0.0.0"  # noqa: S104 - nobody listens there
-"""This address stands for a client from outside whose own is unknown. Only a rule for every address is for it."""
+"""This address stands for an outside client whose real address is unknown. Only a rule for every address matches it."""
 
 
 class Policies:
     """The NetworkPolicies of one namespace."""
 
     def __init__(self, said: NamespacePolicies | None) -> None:
-        """``said`` is None for none."""
+        """``said`` is None for a namespace without policies."""
         self._policies = said.policies if said is not None else ()
-        self._peers = {one.name: frozenset(map(PeerId, one.peers)) for one in said.workloads} if said is not None else {}
+        self._peers = (
+            {workload.name: frozenset(map(PeerId, workload.peers)) for workload in said.workloads} if said is not None else {}
+        )
 
     def __bool__(self) -> bool:
         """True if the namespace has any policies."""
@@ -38,28 +40,31 @@ class Policies:
 
     def entering(self, workload: str) -> Rules:
         """Returns the rules for who may connect to a workload; None if all may."""
-        return self._rules(workload, [(one, one.ingress) for one in self._policies])
+        return self._rules(workload, [(policy, policy.ingress) for policy in self._policies])
 
     def leaving(self, workload: str) -> Rules:
         """Returns the rules for where a workload may connect; None for everywhere."""
-        return self._rules(workload, [(one, one.egress) for one in self._policies])
+        return self._rules(workload, [(policy, policy.egress) for policy in self._policies])
 
     def runs(self, peer: PeerId, workload: str) -> bool:
         """True if a home node says that ``peer`` runs the workload."""
         return peer in self._peers.get(workload, ())
 
     def workloads_on(self, peer: PeerId) -> Iterable[str]:
-        """Returns the workloads that ``peer`` runs, by a home node's word."""
+        """Returns the workloads that ``peer`` runs, according to a home node."""
         return (workload for workload, peers in self._peers.items() if peer in peers)
 
-    def _rules(self, workload: str, said: Iterable[tuple[ReadPolicy, Rules]]) -> Rules:
-        """One that is new, or was not read, waits for a home node's word."""
+    def _rules(self, workload: str, rules_by_policy: Iterable[tuple[ReadPolicy, Rules]]) -> Rules:
+        """Returns the rules that apply to a workload; None if no policy selects it.
+
+        A workload that the home node has not listed yet, as it is new or was not read, gets no connections until it is listed.
+        """
         if not self._policies:
             return None
         if workload not in self._peers:
             return ()
-        found = [rules for policy, rules in said if rules is not None and _is_among(workload, policy.selected)]
-        return tuple(rule for rules in found for rule in rules if _is_among(workload, rule.selected)) if found else None
+        selecting = [rules for policy, rules in rules_by_policy if rules is not None and _is_among(workload, policy.selected)]
+        return tuple(rule for rules in selecting for rule in rules if _is_among(workload, rule.selected)) if selecting else None
 
 
 FREE = Policies(None)
@@ -83,7 +88,10 @@ def policies_of(said: bytes) -> Policies:
 
 
 class ConnectionSource(NamedTuple):
-    """Who connects: an Instance of a workload, or a client from outside. For an unknown source only rules for all hold."""
+    """Names the source of a connection: an Instance's workload, or an outside client.
+
+    Only rules for all match an unknown source.
+    """
 
     workload: str = ""
     client: str = ""
@@ -118,9 +126,9 @@ def _is_allowed(rule: PolicyRule, other: End) -> bool:
     if isinstance(other, str):
         return bool(other) and _is_among(other, rule.workloads)
     if other.is_unspecified:
-        return any(one.network == _EVERYWHERE and not one.without for one in rule.networks)
-    return any(other in one.network and not any(other in outside for outside in one.without) for one in rule.networks)
+        return any(block.network == _EVERYWHERE and not block.without for block in rule.networks)
+    return any(other in block.network and not any(other in excluded for excluded in block.without) for block in rule.networks)
 
 
 def _is_open(rule: PolicyRule, protocol: Protocol, port: int) -> bool:
-    return not rule.ports or any(one.protocol == protocol and one.first <= port <= one.last for one in rule.ports)
+    return not rule.ports or any(ports.protocol == protocol and ports.first <= port <= ports.last for ports in rule.ports)

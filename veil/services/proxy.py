@@ -17,7 +17,7 @@ RECORD = "proxy.pid"
 """This file beside the state file names the process (:mod:`veil.runtime.machine.detached`)."""
 
 ASKED_MAX, ENDS_S = 5, 1.0
-"""haproxy does not hear a signal while it begins anew, so it is asked again."""
+"""How often haproxy is signalled, and how long it has each time. It misses a signal while it restarts."""
 
 LOOK_S = 0.05
 
@@ -26,7 +26,7 @@ STATUS = "services.sites"
 
 
 class ProxyStatus(msgspec.Struct, frozen=True):
-    """How the sites fare. haproxy has been given ``ports``; ``reason`` and ``message`` say why not all are open.
+    """Says how the sites are served. haproxy has been given ``ports``; ``reason`` and ``message`` say why not all are open.
 
     ``serves`` is the :func:`mark` of what is served there.
     """
@@ -73,7 +73,7 @@ async def renew(process: ProcessId) -> None:
 
 
 def stop(beside: Path) -> None:
-    """Ends haproxy with its connections. Blocks until it is gone. None there = done."""
+    """Ends haproxy with its connections, if it runs. Blocks until it is gone."""
     process = running(beside)
     for number in (*(signal.SIGTERM,) * ASKED_MAX, signal.SIGKILL):
         if process is None or not process.send(number) or process.wait_gone_sync(ENDS_S):

@@ -1,7 +1,7 @@
 """Passes bytes between two connections, as they come.
 
-Between two nodes they travel in frames: four bytes that say how many follow, none for the end of one direction. So each direction
-ends by itself, as in TCP and unlike in TLS, and the connection can be used again when both have.
+Between two nodes they travel in frames. A frame's head of four bytes says how many bytes follow; 0 ends one direction. So each
+direction ends by itself, as in TCP and unlike in TLS, and the connection can be used again when both have ended.
 
 Whatever is read is written on at once, so all connections share the memory that they read to. Nothing is copied on the way but by
 TLS, and no task has to wake up.
@@ -29,11 +29,11 @@ LIMIT_BYTES = 1 << 16
 FULL_MAX = 256
 """How many connections with slow receivers may each have a chunk waiting. While there are more, all read a record at a time."""
 
-_NOT_AT_ALL = struct.pack("ii", 1, 0)
-"""How long the kernel goes on with what was not sent (socket(7))."""
+_NO_LINGER = struct.pack("ii", 1, 0)
+"""This value of SO_LINGER makes the kernel drop unsent data and reset the connection (socket(7))."""
 
 Failed = (OSError, EOFError)
-"""What a connection may end with."""
+"""A connection may end with these errors."""
 
 
 class Stream(NamedTuple):
@@ -50,7 +50,7 @@ class Stream(NamedTuple):
         connection = self.writer.get_extra_info("socket")
         if connection is None or connection.fileno() < 0:
             return  # asyncio fails if it has just closed one itself
-        connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _NOT_AT_ALL)
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _NO_LINGER)
         self.writer.transport.abort()
 
     async def close(self) -> None:
@@ -65,8 +65,8 @@ class Stream(NamedTuple):
         reading = self.reader.read(LIMIT_BYTES)
         try:
             reading.send(None)
-        except StopIteration as there:
-            return cast(bytes, there.value)
+        except StopIteration as finished:
+            return cast(bytes, finished.value)
         reading.close()  # it would have to wait
         return b""
 
@@ -104,7 +104,10 @@ async def carry(program: Stream, shared: Stream) -> RelayOutcome:
 
 
 async def join(program: Stream, far: Stream, pace: Callable[[int], float] | None = None) -> RelayOutcome:
-    """Passes bytes between two plain connections, and ends both. ``pace`` is told of bytes, and says how long none may follow."""
+    """Passes bytes between two plain connections, and ends both.
+
+    ``pace`` gets each count of bytes, and returns how long to pause.
+    """
     outcome = await _run(_Program(program, pace), _Program(far, pace))
     if outcome is RelayOutcome.ENDED:
         await program.close()
@@ -112,8 +115,8 @@ async def join(program: Stream, far: Stream, pace: Callable[[int], float] | None
     return outcome
 
 
-class _Room:
-    """Where all connections read to. The first bytes are left free for a frame's head."""
+class _ReadBuffer:
+    """Holds the memory that all connections read into. The first bytes are left free for a frame's head."""
 
     def __init__(self) -> None:
         self.full = 0
@@ -123,18 +126,18 @@ class _Room:
         self.frame = memoryview(bytearray(HEAD_BYTES + CHUNK_BYTES))
 
     def given(self) -> memoryview:
-        """What is read into at once."""
+        """Returns the memory for one read: only a record's worth while too many connections are full."""
         return self.frame if self.full <= FULL_MAX else self.frame[:RECORD_BYTES]
 
 
-_ROOM = _Room()
+_ROOM = _ReadBuffer()
 
-_IS_KEPT = sys.version_info >= (3, 12)
+_TRANSPORT_KEEPS_BUFFER = sys.version_info >= (3, 12)
 """True if a transport keeps the very memory that it could not send at once, and no copy of it."""
 
 
 class _End(asyncio.BufferedProtocol):
-    """One of the two connections, whose bytes go to ``other``. It has the protocol's place until :meth:`give_back`."""
+    """Passes one connection's bytes to the ``other`` end. It replaces the stream's protocol until :meth:`give_back`."""
 
     def __init__(self, stream: Stream, pace: Callable[[int], float] | None = None) -> None:
         self.stream = stream
@@ -152,7 +155,7 @@ class _End(asyncio.BufferedProtocol):
         self.transport.set_write_buffer_limits(LIMIT_BYTES)
 
     def begin(self) -> None:
-        """What its stream holds goes first."""
+        """Passes on what the stream has already buffered, before anything else."""
         while held := memoryview(self.stream.held()):
             self.is_read(held)
         if self.stream.reader.at_eof():
@@ -165,17 +168,17 @@ class _End(asyncio.BufferedProtocol):
     # what it reads
 
     def is_read(self, data: memoryview) -> None:
-        """Write ``data`` on."""
+        """Passes on ``data``, which was read from this connection."""
         raise NotImplementedError
 
     def is_over(self) -> None:
-        """Nothing more comes from here."""
+        """Notes that nothing more comes from this end, and tells the other end."""
         self.has_spoken = self.has_ended = True
         self.other.write_end()
         self.look()
 
     def hold(self) -> None:
-        """Read nothing until as many calls of :meth:`go_on`."""
+        """Stops reading until :meth:`go_on` has been called as often as this method."""
         self._holds += 1
         self.transport.pause_reading()
 
@@ -200,7 +203,7 @@ class _End(asyncio.BufferedProtocol):
     # what it is given to write
 
     def write_frame(self, frame: memoryview) -> None:
-        """``frame`` has room for a head."""
+        """Writes ``frame``, whose first HEAD_BYTES are free for a head."""
         raise NotImplementedError
 
     def write(self, data: memoryview) -> None:
@@ -209,7 +212,7 @@ class _End(asyncio.BufferedProtocol):
     def write_end(self) -> None:
         raise NotImplementedError
 
-    # what the event loop says
+    # calls from the event loop
 
     def pause_writing(self) -> None:
         self.is_full = True
@@ -222,7 +225,7 @@ class _End(asyncio.BufferedProtocol):
         self.look()
 
     def empty(self) -> None:
-        """Nothing waits to be written any more."""
+        """Notes that no bytes wait to be written."""
         _ROOM.full -= self.is_full
         self.is_full = False
 
@@ -236,7 +239,7 @@ class _End(asyncio.BufferedProtocol):
 
 
 class _Program(_End):
-    """Plain: what it says ends with its half of the connection."""
+    """Serves a plain connection, whose data ends when the program closes its half."""
 
     def get_buffer(self, sizehint: int) -> memoryview:
         return _ROOM.given()[HEAD_BYTES:]
@@ -261,7 +264,7 @@ class _Program(_End):
 
     def write(self, data: memoryview) -> None:
         super().write(data)
-        if _IS_KEPT and self.transport.get_write_buffer_size():
+        if _TRANSPORT_KEEPS_BUFFER and self.transport.get_write_buffer_size():
             _ROOM.renew()
 
     def write_end(self) -> None:
@@ -270,7 +273,7 @@ class _Program(_End):
 
 
 class _Shared(_End):
-    """The end that leads to another node, and speaks in frames."""
+    """Serves the connection to another node, which carries frames."""
 
     def __init__(self, stream: Stream) -> None:
         super().__init__(stream)

@@ -1,8 +1,8 @@
 """Describes the routes by which pods reach services through a gateway, and what the gateway reports back.
 
-A pod has no firewall of Veil's that could say which service it meant. So each name has a Kubernetes Service whose ports lead to
-ports of the gateway, and the port says it. Each Veil namespace has a block of ports, and its pods may connect to that block
-alone: a pod that inherits another tenant's address gains nothing by it.
+A pod has no firewall of Veil's that could tell the gateway which service it connects to. So each name has a Kubernetes Service
+whose ports lead to ports of the gateway, and the port identifies the service. Each Veil namespace has a block of ports, and its
+pods may connect to that block alone: a pod that inherits another tenant's address gains nothing by it.
 """
 
 from pathlib import Path
@@ -12,8 +12,10 @@ import msgspec
 from veil.wire.network_policies import Protocol
 
 OPEN_PORT, CLOSED_PORT = 10240, 10241
-"""The gateway accepts connections at both ports. An Instance's NetworkPolicy allows only the first, so a pod sees by them
-whether its policy holds yet."""
+"""The gateway accepts connections at both ports.
+
+An Instance's NetworkPolicy allows only the first, so a pod can try both to see whether its policy is in force yet.
+"""
 
 BLOCK_PORTS = 128
 """How many ports one Veil namespace has, for TCP and for UDP each. The first is for DNS."""

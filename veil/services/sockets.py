@@ -9,15 +9,15 @@ from collections.abc import Iterable
 from veil.services.relay import LIMIT_BYTES, Stream
 
 CONNECT_S = 2.0
-"""How long each step may take until a connection is of use."""
+"""How long each step of opening a connection may take."""
 
 SILENT_S = 90.0
 """A machine that has vanished counts as gone after this time, also on a connection that is silent for hours."""
 
 YES, NO, NOBODY = b"+", b"-", b"x"
-"""The replica's node answers with one of these: go on; you may not; no program listens there."""
+"""The replica's node answers with one of these: accepted; forbidden; no program listens there."""
 
-_ASKED_S = 15
+_KEEPALIVE_S = 15
 
 
 async def dial_any(hosts: Iterable[str], port: int) -> socket.socket:
@@ -26,8 +26,8 @@ async def dial_any(hosts: Iterable[str], port: int) -> socket.socket:
     for host in hosts:
         try:
             return await dial(host, port)
-        except (OSError, TimeoutError) as failed:
-            error = failed
+        except (OSError, TimeoutError) as failure:
+            error = failure
     raise error
 
 
@@ -43,20 +43,20 @@ async def dial(host: str, port: int) -> socket.socket:
                 await loop.sock_connect(connection, address)
             notice_silence(connection)
             return connection
-        except BaseException as failed:
+        except BaseException as failure:
             connection.close()
-            if not isinstance(failed, (OSError, TimeoutError)):
+            if not isinstance(failure, (OSError, TimeoutError)):
                 raise
-            error = failed
+            error = failure
     raise error
 
 
 def notice_silence(connection: socket.socket) -> None:
     """Makes the kernel ask the other machine now and then whether it is still there."""
     for option, value in (
-        (socket.TCP_KEEPIDLE, _ASKED_S),
-        (socket.TCP_KEEPINTVL, _ASKED_S),
-        (socket.TCP_KEEPCNT, int(SILENT_S) // _ASKED_S - 1),
+        (socket.TCP_KEEPIDLE, _KEEPALIVE_S),
+        (socket.TCP_KEEPINTVL, _KEEPALIVE_S),
+        (socket.TCP_KEEPCNT, int(SILENT_S) // _KEEPALIVE_S - 1),
     ):
         connection.setsockopt(socket.IPPROTO_TCP, option, value)
     connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
@@ -77,32 +77,32 @@ async def first_byte(connection: socket.socket) -> int:
     """Returns the first byte that the other end sends, and leaves it to be read. Raises OSError, EOFError."""
     loop = asyncio.get_running_loop()
     while is_silent(connection):
-        there = loop.create_future()
-        loop.add_reader(connection, _arrived, there)
+        readable = loop.create_future()
+        loop.add_reader(connection, _arrived, readable)
         try:
-            await there
+            await readable
         finally:
             loop.remove_reader(connection)
-    if not (said := connection.recv(1, socket.MSG_PEEK)):
+    if not (peeked := connection.recv(1, socket.MSG_PEEK)):
         raise EOFError("the connection ended before any data arrived")
-    return said[0]
+    return peeked[0]
 
 
-def _arrived(there: asyncio.Future[None]) -> None:
-    if not there.done():
-        there.set_result(None)
+def _arrived(readable: asyncio.Future[None]) -> None:
+    if not readable.done():
+        readable.set_result(None)
 
 
 async def stream(connection: socket.socket, tls: ssl.SSLContext | None = None) -> Stream:
     """Returns a stream on ``connection``, which is closed if that fails.
 
-    With ``tls`` this end begins. Raises OSError, TimeoutError.
+    With ``tls`` this end begins the handshake. Raises OSError, TimeoutError.
     """
     async with asyncio.timeout(CONNECT_S):
-        name = "" if tls else None  # nobody on the wire reads a host's name
-        made = Stream(*await asyncio.open_connection(sock=connection, ssl=tls, server_hostname=name, limit=LIMIT_BYTES))  # noqa: TID251 - a socket that is connected already
-    _share_room(made)
-    return made
+        name = "" if tls else None  # so that the wire does not show a host's name
+        new_stream = Stream(*await asyncio.open_connection(sock=connection, ssl=tls, server_hostname=name, limit=LIMIT_BYTES))  # noqa: TID251 - a socket that is connected already
+    _share_tls_buffer(new_stream)
+    return new_stream
 
 
 async def accepted(connection: socket.socket, tls: ssl.SSLContext, wait_s: float) -> Stream:
@@ -111,17 +111,20 @@ async def accepted(connection: socket.socket, tls: ssl.SSLContext, wait_s: float
     reader = asyncio.StreamReader(limit=LIMIT_BYTES, loop=loop)
     protocol = asyncio.StreamReaderProtocol(reader, loop=loop)
     transport, _ = await loop.connect_accepted_socket(lambda: protocol, connection, ssl=tls, ssl_handshake_timeout=wait_s)
-    made = Stream(reader, asyncio.StreamWriter(transport, protocol, reader, loop))
-    _share_room(made)
-    return made
+    new_stream = Stream(reader, asyncio.StreamWriter(transport, protocol, reader, loop))
+    _share_tls_buffer(new_stream)
+    return new_stream
 
 
 _ROOM = memoryview(bytearray(SSLProtocol.max_size))
 
 
-def _share_room(of: Stream) -> None:
-    """asyncio gives each connection with TLS 256 KiB to read to: a thousand have a quarter of a gigabyte. What was read there is
-    elsewhere before anything else is read, so one place does for all."""
-    reading = getattr(of.writer.transport, "_ssl_protocol", None)
-    if reading is not None and hasattr(reading, "_ssl_buffer_view"):
-        reading._ssl_buffer, reading._ssl_buffer_view = _ROOM.obj, _ROOM
+def _share_tls_buffer(tls_stream: Stream) -> None:
+    """Makes a TLS connection read into the buffer that all of them share.
+
+    asyncio gives each such connection 256 KiB: a thousand would have a quarter of a gigabyte. What is read there is copied
+    elsewhere before anything else is read, so one buffer is enough.
+    """
+    protocol = getattr(tls_stream.writer.transport, "_ssl_protocol", None)
+    if protocol is not None and hasattr(protocol, "_ssl_buffer_view"):
+        protocol._ssl_buffer, protocol._ssl_buffer_view = _ROOM.obj, _ROOM

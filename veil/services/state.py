@@ -1,4 +1,7 @@
-"""The node tells the process that serves its Instances all that it needs in one file, which it replaces as a whole."""
+"""Defines the state file, in which the node tells the carrier all that it needs. The node replaces the file as a whole.
+
+The carrier is the process that serves the node's Instances.
+"""
 
 import signal
 from pathlib import Path
@@ -18,7 +21,7 @@ RECORDS = "services-*.pid"
 SITES_LOG = "sites.log"
 LOG = "services.log"
 PORT = "services.port"
-"""This file beside the state file holds the port at which other nodes connect, where any port may be taken."""
+"""This file beside the state file holds the port at which other nodes connect, if the process may choose any port."""
 
 DIALS_OUT = 1
 """A node that accepts no connections names this as its port. Nothing listens there, so nodes that try it ask for a call back."""
@@ -58,9 +61,9 @@ class ServedInstance(msgspec.Struct, frozen=True, kw_only=True):
     own: bool
     """True if its namespace is one of the node's operator."""
     instance: str = ""
-    """How the agent calls it (:class:`veil.types.ReplicaKey`)."""
+    """The agent's name for the Instance (:class:`veil.types.ReplicaKey`)."""
     ports: tuple[int, ...] = ()
-    """Others may connect to these TCP ports of the Instance. Where it has none for UDP either, they may at any."""
+    """Others may connect to these TCP ports of the Instance. If it lists none for UDP either, they may connect to any port."""
     udp_ports: tuple[int, ...] = ()
     reach: SiteLimit | None = None
     """None for an Instance without a dataset."""
@@ -99,11 +102,11 @@ class ServiceBackend(msgspec.Struct, frozen=True, kw_only=True):
     udp_targets: tuple[int, ...] = ()
     ready: tuple[Replica, ...] = ()
     ranks: int = 0
-    """So many replicas, from number 0 on, have their names before they are ready."""
+    """This many replicas, from number 0 on, have their names before they are ready."""
     is_headless: bool = False
     """True if the service's name stands for each of its replicas."""
     hostname: str | None = None
-    """What they are called below that name, besides their numbers."""
+    """What its replicas are called below the service's name, besides their numbers."""
     hidden_name: str = ""
 
     @property
@@ -113,13 +116,12 @@ class ServiceBackend(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Service(msgspec.Struct, frozen=True, kw_only=True):
-    """What a name leads to."""
+    """Describes a service: a name, its ports, and the workloads that it leads to."""
 
     namespace: str
     name: str
     ports: tuple[int, ...]
-    """The service has these TCP ports. Where there are none for UDP either, it is any, which is then the workload's own as
-    well."""
+    """The service's TCP ports. If it has none for UDP either, every port leads to the same port of the workload."""
     udp_ports: tuple[int, ...] = ()
     called: tuple[tuple[str, Protocol, int], ...] = ()
     """The names of the service's ports, each with protocol and number."""
@@ -134,9 +136,9 @@ class Service(msgspec.Struct, frozen=True, kw_only=True):
         return _hears(self, protocol, port)
 
 
-def _hears(one: ServedInstance | Service, protocol: Protocol, port: int) -> bool:
-    ports = one.udp_ports if protocol == "UDP" else one.ports
-    return port in ports or not (one.ports or one.udp_ports)
+def _hears(listener: ServedInstance | Service, protocol: Protocol, port: int) -> bool:
+    ports = listener.udp_ports if protocol == "UDP" else listener.ports
+    return port in ports or not (listener.ports or listener.udp_ports)
 
 
 class Space(msgspec.Struct, frozen=True, kw_only=True):
@@ -149,7 +151,7 @@ class Space(msgspec.Struct, frozen=True, kw_only=True):
     ticket: bytes = b""
     """A Signed ServiceTicket for this node; empty before the first one."""
     policies: bytes = b""
-    """NamespacePolicies; empty for none."""
+    """The encoded NamespacePolicies; empty for none."""
     open: bool = False
     """True if its Instances reach each other at ports that they do not list."""
     blocks: dict[str, bytes] = {}
@@ -160,18 +162,18 @@ class Space(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ServiceAddress(msgspec.Struct, frozen=True, kw_only=True):
-    """Where another node takes connections."""
+    """Says where another node accepts connections."""
 
     peer: bytes
     hosts: tuple[str, ...]
     """The node's addresses; none, with a token, if it waits at this node's own port."""
     port: int
     token: bytes = b""
-    """If the node accepts no connections, this leads to one that it keeps waiting there (:mod:`veil.services.meeting`)."""
+    """If the node accepts no connections, this token leads to one that it keeps waiting (:mod:`veil.services.meeting`)."""
 
 
 class Meeting(msgspec.Struct, frozen=True, kw_only=True):
-    """Where this node keeps connections waiting for one that cannot dial it."""
+    """Says where this node keeps connections waiting for a node that cannot dial it."""
 
     peer: bytes
     hosts: tuple[str, ...]
@@ -184,7 +186,7 @@ class SiteRoute(msgspec.Struct, frozen=True, omit_defaults=True):
 
     path: str
     exact: bool
-    """True if paths below this one are not meant."""
+    """True if the route matches only this path, and none below it."""
     service: str
     """The service that gets the requests, as ``namespace/name``."""
     port: int
@@ -258,8 +260,8 @@ class StateFile:
 
     def read(self) -> CarrierState:
         """Returns the newest state; that costs next to nothing while it is the same file. Raises OSError where there is none."""
-        there = self._path.stat()
-        if (seen := (there.st_ino, there.st_mtime_ns)) != self._seen:
+        file_stat = self._path.stat()
+        if (version := (file_stat.st_ino, file_stat.st_mtime_ns)) != self._seen:
             self._state = msgspec.json.decode(self._path.read_bytes(), type=CarrierState)
-            self._seen = seen
+            self._seen = version
         return self._state

@@ -1,4 +1,4 @@
-"""The node sees to it that one process serves its Instances, runs this version, and knows which Instances are here."""
+"""Makes sure that one carrier process serves the node's Instances, runs this version, and knows which Instances are here."""
 
 import asyncio
 import contextlib
@@ -54,13 +54,14 @@ PERIOD_S = 2.0
 END_S = 10.0
 
 LIMITS = CgroupLimits(memory_bytes=512 << 20, pids=256)
-"""The process has these limits because it works for strangers; some 40 MiB are its own."""
+"""The process has these limits because it handles strangers' traffic. By itself it takes some 40 MiB."""
 
 
 class CarrierSupervisor:
     """Starts the process that serves Instances, and writes its state.
 
-    The process lives in ``cgroup``, apart from the node: a service manager that ends the node ends all that is with it.
+    The process lives in ``cgroup``, apart from the node: a service manager that ends the node ends everything in the node's
+    cgroup.
     """
 
     def __init__(
@@ -75,7 +76,7 @@ class CarrierSupervisor:
     ) -> None:
         """``address`` is the node's end of each link, ``listen`` where other nodes connect.
 
-        ``on_served`` is called, in whatever thread, when other Instances are here than before.
+        ``on_served`` is called, in any thread, each time that :meth:`tell` has written which Instances are here.
         """
         self.pod_network = pod_network
         self._directory = directory
@@ -93,9 +94,9 @@ class CarrierSupervisor:
         self.problem = "it has not started yet"
         """Why no Instance is served."""
         self.is_narrowed: Callable[[str], bool] = lambda namespace: False
-        """True if the chain has NetworkPolicies of a namespace."""
+        """This function returns True if the chain has NetworkPolicies of a namespace."""
         self.narrow: Callable[[], None] = lambda: None
-        """The node calls this when a namespace's NetworkPolicies come to something else than before."""
+        """The node calls this when the rules that follow from a namespace's NetworkPolicies have changed."""
 
     @property
     def served(self) -> tuple[ServedInstance, ...]:
@@ -103,7 +104,7 @@ class CarrierSupervisor:
 
     @property
     def services(self) -> tuple[Service, ...]:
-        """The services that the process was told last, also by a node before this one."""
+        """The services that were last written for the process, even if an earlier process of the node wrote them."""
         return self._state.services
 
     @property
@@ -122,7 +123,7 @@ class CarrierSupervisor:
     def said(self, namespace: str) -> bytes:
         """Returns the NamespacePolicies that a home node has sent last; empty for none.
 
-        Nothing is allowed where the chain has some and no home node has said what they come to.
+        If the chain has policies and no home node has sent their rules yet, it returns rules that allow nothing.
         """
         known = next((space for space in self._state.spaces if space.name == namespace), None)
         if known is not None and (known.ticket or known.policies):
@@ -154,7 +155,7 @@ class CarrierSupervisor:
 
     @property
     def proxy_status(self) -> proxy.ProxyStatus:
-        """How the sites fare."""
+        """What haproxy serves, and why it does not serve everything."""
         return proxy.read_status(self._directory)
 
     def open(self, sites: Iterable[Site], certificates: Iterable[Certificate], ports: tuple[int, int]) -> None:
@@ -165,7 +166,7 @@ class CarrierSupervisor:
         """Tells the process that exactly these Instances are here. Blocks. Raises OSError."""
         self._write(served=tuple(served))
         self._is_written = True
-        if any(one.uplink for one in self.served) and (process := read_record(self._record)) is not None:
+        if any(instance.uplink for instance in self.served) and (process := read_record(self._record)) is not None:
             process.send(NEW_UPLINK)
         self._on_served()
 
@@ -188,7 +189,7 @@ class CarrierSupervisor:
         )
 
     def meet(self, meetings: Iterable[Meeting]) -> None:
-        """Keep connections waiting at exactly these places. Blocks. Raises OSError."""
+        """Tells the process to keep connections waiting at exactly these places. Blocks. Raises OSError."""
         self._write(meetings=tuple(meetings))
 
     def _write(self, **changed: Any) -> None:
@@ -203,14 +204,14 @@ class CarrierSupervisor:
 
     def _addresses(self, services: tuple[Service, ...]) -> dict[str, str]:
         """Returns the addresses of ``services``. A replica keeps its own while the service exists, also if it is not ready."""
-        changed = differences(self._addressed, services, lambda one: (one.namespace, one.name))
-        wanted = (name for one in changed.values() if one is not None for name in _called(one))
-        self._book.update(wanted, ["/".join(key) for key, one in changed.items() if one is None])
+        changed = differences(self._addressed, services, lambda service: (service.namespace, service.name))
+        wanted = (name for service in changed.values() if service is not None for name in _called(service))
+        self._book.update(wanted, ["/".join(key) for key, service in changed.items() if service is None])
         self._addressed = services
         return self._book.addresses
 
     def _last(self) -> CarrierState:
-        """What was known before the node's start holds until something newer is."""
+        """Returns the state from before the node's start, which holds until something newer is known."""
         try:
             return self._file.read()
         except FileNotFoundError:
@@ -262,7 +263,7 @@ class CarrierSupervisor:
 
 
 def end(directory: Path) -> None:
-    """Ends all processes that serve the Instances of the node in ``directory``. Blocks until it is gone. None there = done."""
+    """Ends all processes that serve the Instances of the node in ``directory``, if there are any. Blocks until they are gone."""
     for record in directory.glob(RECORDS):
         process = read_record(record)
         if process is not None and process.send(signal.SIGKILL):
@@ -274,8 +275,8 @@ def end(directory: Path) -> None:
 def _called(service: Service) -> Iterator[str]:
     """Yields the names that need an address: the service's, and those of its replicas."""
     yield (called := f"{service.namespace}/{service.name}")
-    yield from (f"{called}/{of.called}-{ready.replica}" for of in service.workloads for ready in of.ready)
-    yield from (f"{called}/{of.called}-{rank}" for of in service.workloads for rank in range(of.ranks))
+    yield from (f"{called}/{backend.called}-{ready.replica}" for backend in service.workloads for ready in backend.ready)
+    yield from (f"{called}/{backend.called}-{rank}" for backend in service.workloads for rank in range(backend.ranks))
 
 
 def _version() -> str:

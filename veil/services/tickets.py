@@ -10,10 +10,10 @@ from veil.wire.peers.services import OPEN_MAX_BYTES, AddressOpen, ServiceOpen, S
 from veil.wire.signed import Signed, open_signed, sign, verify_signature
 
 TICKET_S = 3600
-"""How long a ticket holds at least: Instances reach each other for so long without a home node and without the committee."""
+"""How long a ticket holds at least: Instances reach each other for this long without a home node and without the committee."""
 
 STEP_S = 1800
-"""All tickets that are given within this time are the same."""
+"""Expiry times are rounded to this step, so all tickets for a node and namespace within one step are the same."""
 
 CLOCKS_S = 120
 """How far the clocks of two nodes may be apart."""
@@ -47,18 +47,18 @@ def check(
     ``holders`` gives the nodes that the committee confirms at a time. Their tickets do not matter.
     """
     signed = decode(data, Signed, max_bytes=OPEN_MAX_BYTES)
-    asked = decode_one_of(signed.body, ServiceOpen, AddressOpen)
-    assert isinstance(asked, ServiceOpen | AddressOpen)
-    verify_signature(signed.signature, cluster, asked, by=PeerId(signed.signer))
-    ticket = open_signed(asked.ticket, cluster, ServiceTicket)
+    request = decode_one_of(signed.body, ServiceOpen, AddressOpen)
+    assert isinstance(request, ServiceOpen | AddressOpen)
+    verify_signature(signed.signature, cluster, request, by=PeerId(signed.signer))
+    ticket = open_signed(request.ticket, cluster, ServiceTicket)
     if PeerId(signed.signer) not in members:
         raise Forbidden("the requesting node is not a member")
-    if asked.to != me or abs(now_s - asked.at_s) > CLOCKS_S:
+    if request.to != me or abs(now_s - request.at_s) > CLOCKS_S:
         raise Forbidden("it was signed for another node, or at another time")
-    if signed.signer in holders(asked.namespace, now_s):
-        return PeerId(signed.signer), asked
-    if PeerId(asked.ticket.signer) not in homes(ticket.namespace):
+    if signed.signer in holders(request.namespace, now_s):
+        return PeerId(signed.signer), request
+    if PeerId(request.ticket.signer) not in homes(ticket.namespace):
         raise Forbidden("the ticket's signer is not a home node of its namespace")
-    if ticket.peer != signed.signer or ticket.namespace != asked.namespace or ticket.until_s < now_s:
+    if ticket.peer != signed.signer or ticket.namespace != request.namespace or ticket.until_s < now_s:
         raise Forbidden("the ticket is for another node or namespace, or has expired")
-    return PeerId(signed.signer), asked
+    return PeerId(signed.signer), request

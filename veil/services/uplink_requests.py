@@ -22,10 +22,10 @@ async def request_uplink(me: Identity, cluster: ClusterId, host: ServiceAddress,
     """Returns the stream of a replica's uplink. Raises NotFound, OSError, EOFError."""
     shared = await _connect(host)
     try:
-        asked = UplinkOpen(
+        request = UplinkOpen(
             to=host.peer, at_s=int(time.time()), object_id=key.object_id, generation=key.generation, replica=key.replica
         )
-        signed = encode(sign(me, cluster, asked))
+        signed = encode(sign(me, cluster, request))
         shared.writer.write(len(signed).to_bytes(4) + signed)
         if await shared.reader.readexactly(1) != YES:
             raise NotFound(
@@ -44,13 +44,13 @@ async def _connect(address: ServiceAddress) -> Stream:
             connection = await dial(host, address.port)
             if address.token:
                 await asyncio.get_running_loop().sock_sendall(connection, greeting(COMES, address.token))
-            made = await stream(connection, client_context())
-        except Failed as failed:
-            error = failed
+            shared = await stream(connection, client_context())
+        except Failed as failure:
+            error = failure
             continue
-        if peer_of(made.writer) == address.peer:
-            return made
-        made.abort()
+        if peer_of(shared.writer) == address.peer:
+            return shared
+        shared.abort()
     raise error
 
 
@@ -59,10 +59,10 @@ def requested_uplink(
 ) -> tuple[PeerId, ReplicaKey] | None:
     """Returns the member that asks and the replica; None for another request. Raises Forbidden, SignatureInvalid, WireInvalid."""
     signed = decode(data, Signed, max_bytes=OPEN_MAX_BYTES)
-    asked = decode_one_of(signed.body, ServiceOpen, AddressOpen, UplinkOpen)
-    if not isinstance(asked, UplinkOpen):
+    request = decode_one_of(signed.body, ServiceOpen, AddressOpen, UplinkOpen)
+    if not isinstance(request, UplinkOpen):
         return None
-    verify_signature(signed.signature, cluster, asked, by=PeerId(signed.signer))
-    if signed.signer not in members or asked.to != me or abs(now_s - asked.at_s) > CLOCKS_S:
+    verify_signature(signed.signature, cluster, request, by=PeerId(signed.signer))
+    if signed.signer not in members or request.to != me or abs(now_s - request.at_s) > CLOCKS_S:
         raise Forbidden("it was signed by no member, for another node, or at another time")
-    return PeerId(signed.signer), ReplicaKey(ObjectId(asked.object_id), Generation(asked.generation), asked.replica)
+    return PeerId(signed.signer), ReplicaKey(ObjectId(request.object_id), Generation(request.generation), request.replica)

@@ -31,7 +31,7 @@ def put_file(volume: Path, path: str, content: bytes, mode: int, group: int | No
 
 
 def make_folder(volume: Path, path: str) -> None:
-    """Raises OSError."""
+    """Makes a folder in the volume, with those above it. Raises OSError."""
     with ExitStack() as stack:
         _opened(volume, path.split("/"), stack)
 
@@ -60,11 +60,11 @@ def _has_content(folder: int, name: str, content: bytes) -> bool:
 
 
 def keep_only(volume: Path, paths: Collection[str]) -> None:
-    """Removes all other files. Raises OSError."""
-    for where, inner, names, folder in os.fwalk(volume):
-        within = Path(where).relative_to(volume)
+    """Removes the volume's files that are not among ``paths``. Raises OSError."""
+    for directory, subfolders, names, folder in os.fwalk(volume):
+        within = Path(directory).relative_to(volume)
         if len(within.parts) >= DEPTH_MAX:
-            inner.clear()
+            subfolders.clear()
         for name in names:
             if str(within / name) not in paths:
                 os.unlink(name, dir_fd=folder)

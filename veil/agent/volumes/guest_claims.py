@@ -1,7 +1,8 @@
 """Puts the folders of guests' claims on the guests' file system, and brings them back when the node has no share.
 
-``claims/HOME`` is the truth: either the folder itself, or a link to it. A folder moves only while nothing uses it. It is copied
-and made durable first, and then folder and link change places in one step, so a crash leaves a whole folder and some litter.
+``claims/HOME`` says where the data is: it is either the folder itself, or a link to it. A folder moves only while nothing uses
+it. It is copied and made durable first, and then folder and link change places in one step, so a crash leaves a whole folder and
+some litter.
 """
 
 import asyncio
@@ -32,7 +33,7 @@ from veil.types import ObjectId
 log = logging.getLogger(__name__)
 
 MOVING = ".moving"
-"""This folder among the claims has the other side of a move."""
+"""This folder among the claims holds the copy or link that changes places with a claim's folder in a move."""
 
 PERIOD_S = 10.0
 RETRY_S = 3600.0
@@ -40,7 +41,7 @@ RETRY_S = 3600.0
 
 _HOME = re.compile(r"([0-9a-f]{64})\.")
 _ASIDE = ".before-"
-"""Follows the name of a folder in that of its earlier data, which the node keeps for seven days."""
+"""The name of a folder with earlier data is the folder's name, this mark, and a time. The node keeps that data for seven days."""
 
 
 class IdleClaim(NamedTuple):
@@ -74,7 +75,7 @@ class GuestClaims:
     async def hold(self, holder: str, directories: Collection[Path], *, as_guest: bool) -> None:
         """Keeps claims where they are until :meth:`release`. ``as_guest`` first puts them on the guests' file system.
 
-        One that is in use or cannot be copied stays on the host's disk. Raises NotFound, OSError.
+        A claim that is in use or cannot be copied stays on the host's disk. Raises NotFound, OSError.
         """
         for directory in directories:
             home = directory.parent
@@ -130,7 +131,7 @@ class GuestClaims:
         """Returns the guests' claims besides the ``used`` directories. Each is counted once after each use."""
         claims = {}
         for home in filter(os.path.isdir, self._root.glob("*.*")):
-            if not (named := _HOME.match(home.name)) or self._guests.owns(owner := ObjectId(bytes.fromhex(named[1]))):
+            if not (match := _HOME.match(home.name)) or self._guests.owns(owner := ObjectId(bytes.fromhex(match[1]))):
                 continue
             for directory in set(home.glob("[!.]*")).difference(used):
                 if directory not in self._idle_bytes:
@@ -144,7 +145,10 @@ class GuestClaims:
         return any(name.partition(_ASIDE)[0] in names for names in self._held.values())
 
     def _begin(self, name: str, work: Callable[[Path], None], path: Path) -> asyncio.Future[None]:
-        """A copy can take hours, so it gets no thread that starts need, and does not keep the node from stopping."""
+        """Starts ``work`` on a folder in a thread of its own.
+
+        A copy can take hours, so it must not take a thread that starts need, or keep the node from stopping.
+        """
         move = self._moves[name] = asyncio.wrap_future(in_new_thread(lambda: work(path), "move of a claim"))
         move.add_done_callback(lambda _: self._moves.pop(name))
         return move
@@ -155,7 +159,10 @@ class GuestClaims:
             self._link(directory.parent, directory.parent.name)
 
     def _link(self, path: Path, name: str) -> None:
-        """The link is relative to the claims, so it holds in a copy of the node's directory."""
+        """Makes ``path`` a link to a lent folder.
+
+        The link is relative to the claims, so it holds in a copy of the node's directory.
+        """
         make_folder(path.parent)
         with suppress(FileExistsError):
             path.symlink_to(os.path.relpath(self._guests.folder(CLAIMS, name), self._root.resolve()))
@@ -209,7 +216,7 @@ def _copy(folder: Path, copy: Path, *, spared_bytes: int) -> None:
     if shutil.disk_usage(copy.parent).free - tree_bytes(folder) < spared_bytes:
         raise OSError(errno.ENOSPC, "the other disk has no room for it")
     command = ["cp", "--archive", "--preserve=xattr", "--no-target-directory", "--", str(folder), str(copy)]
-    done = subprocesses.run(command, capture_output=True, text=True, errors="replace", check=False)
-    if done.returncode:
-        raise OSError(errno.EIO, ascii(done.stderr.strip()[-200:]))
+    result = subprocesses.run(command, capture_output=True, text=True, errors="replace", check=False)
+    if result.returncode:
+        raise OSError(errno.EIO, ascii(result.stderr.strip()[-200:]))
     sync_disk(copy)

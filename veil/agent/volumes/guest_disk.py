@@ -27,7 +27,7 @@ INSTANCES, CLAIMS, ARRIVING = _FOLDERS = "instances", "claims", "arriving"
 
 PERIOD_S = 2.0
 RETRY_SYNCS = 15
-"""After a failure, so many periods pass before the same size is tried again."""
+"""After a failure, this many periods pass before the same size is tried again."""
 
 MARGIN_BYTES = 64 * MIB
 """What stays free while guests hold more than a smaller share, so that their programs can end in good order."""
@@ -82,7 +82,7 @@ def link(path: Path, target: Path) -> None:
 
 
 class GuestDisk:
-    """Makes the guests' file system follow ``share``. ``obstacle`` says why this node's runtime can have none. Methods block."""
+    """Makes the guests' file system follow ``share``. ``obstacle`` says why this node's runtime cannot use one. Methods block."""
 
     def __init__(
         self,
@@ -105,9 +105,9 @@ class GuestDisk:
         self.used_bytes = 0
         """What was in use at the last :meth:`sync`."""
         self.unspent_bytes: int | None = None
-        """What running guests were promised and have not written yet. It does not shrink before that is known."""
+        """What running guests were promised and have not written yet. The file system does not shrink before that is known."""
         self._settled: tuple[int, int] | None = None
-        """Its size and what it occupied after the last resize."""
+        """The file system's size, and what it occupied, after the last resize."""
         self._failed_for: Figures | None = None
         self._pause = 0
         self._lock = RLock()
@@ -119,7 +119,7 @@ class GuestDisk:
 
     @property
     def is_wanted(self) -> bool:
-        """True if new guests belong on it."""
+        """True if new guests belong on the guests' file system."""
         return self.share() is not None and not self.obstacle
 
     @property
@@ -139,11 +139,11 @@ class GuestDisk:
                 self._follow(share)
                 self._pause, problem, obstacle = 0, "", ""
             except OSError as error:
-                self._pause, self._failed_for, why = RETRY_SYNCS, share, error.strerror or str(error)
-                if why not in (self.problem, self.obstacle):
-                    log.warning("the guests' file system %s: %s", self.disk.file, why)
+                self._pause, self._failed_for, reason = RETRY_SYNCS, share, error.strerror or str(error)
+                if reason not in (self.problem, self.obstacle):
+                    log.warning("the guests' file system %s: %s", self.disk.file, reason)
                 is_possible = self._settled is not None or self.disk.file.exists() or error.errno == errno.ENOSPC
-                problem, obstacle = (why, "") if is_possible else ("", why)
+                problem, obstacle = (reason, "") if is_possible else ("", reason)
             self.problem = problem
             self._measure()
             if self._is_usable:
@@ -178,7 +178,7 @@ class GuestDisk:
         return self.disk.occupied_bytes() < min(occupied_bytes, size_bytes + JOURNAL_BYTES)
 
     def _next_size(self, wanted_bytes: int | None) -> int:
-        """Returns the wanted size, or as little more as guests hold and were promised."""
+        """Returns the wanted size. It shrinks the file system only as far as what guests hold and were promised allows."""
         size_bytes = self.disk.size_bytes()
         if wanted_bytes is None or self.unspent_bytes is None:
             return max(size_bytes, wanted_bytes or 0)
@@ -189,14 +189,14 @@ class GuestDisk:
         return self.disk.point / kind / name
 
     def names(self, kind: str) -> set[str]:
-        """Returns the folders of one kind; none while the file system is away."""
+        """Returns the folders of one kind; none while the file system is not mounted."""
         try:
             return set(os.listdir(self.disk.point / kind))
         except OSError:
             return set()
 
     def provide(self, kind: str, name: str) -> Path:
-        """Makes a folder, which keeps the file system from being removed. Raises NotFound while that is away, OSError."""
+        """Makes a folder, which keeps the file system from being removed. Raises NotFound while it is not mounted, OSError."""
         with self._lock:
             if not self.disk.is_mounted():
                 self.sync()

@@ -1,4 +1,4 @@
-"""Gives a guest's Instance its folder on the guests' file system, and leads there all that its containers write or mount."""
+"""Gives a guest's Instance a folder on the guests' file system, and redirects there all that its containers write or mount."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -10,7 +10,7 @@ from veil.runtime.machine.disk_use import remove_tree
 
 @dataclass(frozen=True, slots=True)
 class GuestFolder:
-    """Is the folder of one Instance. Its network's files lie directly in it, and outlive a restart."""
+    """Describes the folder of one Instance. The files of its network lie directly in it, and outlive a restart."""
 
     path: Path
 

@@ -1,6 +1,6 @@
 """Writes the lines of the hosts files that containers find; no other module does.
 
-Addresses and names come from templates and from the registry. What is none ends no line, and begins none.
+Addresses and names come from templates and from the registry. They are validated, so that none can end a line or begin a new one.
 """
 
 from ipaddress import ip_address
@@ -13,7 +13,7 @@ LOOPBACK_HOSTS = "127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopbac
 
 
 def host_line(address: str, *names: str) -> str:
-    """Returns one line of a hosts file. Raises ValueError for what is no address, or no host's name."""
+    """Returns one line of a hosts file. Raises ValueError for an invalid address or host name."""
     if not names or not all(map(is_host_name, names)):
         raise ValueError("a host name is invalid")
     return f"{ip_address(address)}\t{' '.join(names)}\n"

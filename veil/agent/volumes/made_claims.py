@@ -32,7 +32,7 @@ class MadeClaims:
     def __init__(self, root: Path) -> None:
         self._root = root
         self._records = root.with_name(f"{root.name}-made")
-        """Has an empty directory for each, under the same path."""
+        """This folder has an empty directory for each claim's directory, under the same path."""
 
     def adopt(self) -> None:
         """Records the directories that a release before 0.8.0, a restore or the operator has made."""
@@ -80,7 +80,7 @@ class MadeClaims:
     def forget(self, *, paths: Collection[str], but_homes: Collection[str]) -> None:
         """Forgets the directories at ``paths``, and the folders that are gone and not among ``but_homes``."""
         if self._has_disk():
-            gone = [one.name for one in self._records.glob("*") if not os.path.lexists(self._root / one.name)]
+            gone = [record.name for record in self._records.glob("*") if not os.path.lexists(self._root / record.name)]
             for path in (*paths, *(home for home in gone if home not in but_homes)):
                 remove_tree(self._records / path)
 
@@ -93,7 +93,7 @@ class MadeClaims:
         return self._records / directory.parent.name / directory.name
 
     def _present(self) -> list[Path]:
-        return [one for one in self._root.glob("*/[!.]*") if one.is_dir()]
+        return [path for path in self._root.glob("*/[!.]*") if path.is_dir()]
 
     def _has_disk(self) -> bool:
         return (self._root / DISK_MARK).exists() or bool(self._present())

@@ -1,8 +1,8 @@
 """Gives the operator's own namespaces the directories of NFS servers that the operator has mounted on this node.
 
 Veil mounts none itself. A mount is the machine's, reaches private addresses, and is to outlive an agent; the machine's own tools
-keep it and put it back. What is left is to hand it to a container only while it is there and its server answers: a process that
-touches the directory of a silent one waits with it.
+keep it and put it back. Veil only makes sure that a container gets it while it is mounted and its server answers: a process that
+touches the directory of a silent server hangs.
 """
 
 import contextlib
@@ -19,17 +19,17 @@ ANSWER_S = 5.0
 
 
 def answers(point: Path) -> bool:
-    """True if the file system at ``point`` says how full it is, which it never does from memory.
+    """True if the file system at ``point`` reports how full it is. NFS never answers that from a cache.
 
-    A process that can be killed asks.
+    A child process asks, because it can be killed if it hangs.
     """
     command, quiet = ("stat", "--file-system", str(point)), subprocess.DEVNULL
-    asking = subprocesses.start_blocking(command, stdin=quiet, stdout=quiet, stderr=quiet)
+    child = subprocesses.start_blocking(command, stdin=quiet, stdout=quiet, stderr=quiet)
     with contextlib.suppress(subprocess.TimeoutExpired):
-        return asking.wait(ANSWER_S) == 0
-    asking.kill()
+        return child.wait(ANSWER_S) == 0
+    child.kill()
     with contextlib.suppress(subprocess.TimeoutExpired):
-        asking.wait(1.0)
+        child.wait(1.0)
     return False
 
 

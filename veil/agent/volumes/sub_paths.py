@@ -1,6 +1,6 @@
 """Mounts a part of a volume that containers can write as a mount of its own.
 
-A container could make a link of that part and have its next mount lead anywhere on the machine. So the node opens the part
+A container could replace that part by a link, so that its next mount leads anywhere on the machine. So the node opens the part
 without following links, and mounts what it has opened.
 """
 
@@ -13,7 +13,7 @@ from pathlib import Path, PurePosixPath
 from veil.errors import Forbidden
 
 EVERYBODYS = 0o777
-"""A new part is open to all users, as whole volumes are: the node does not know yet as which one containers will write."""
+"""A new part is open to all users, as whole volumes are: the node does not know yet as which user containers will write."""
 
 _OPEN = os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC
 
@@ -32,11 +32,11 @@ def mount_part(volume: Path, sub_path: str, point: Path, bind: Callable[[Path, P
     A directory that is missing is made. Raises Forbidden, OSError.
     """
     with _opened(volume, parts_of(sub_path)) as part:
-        found = os.fstat(part)
-        if point.exists() and os.path.samestat(point.stat(), found):
+        part_stat = os.fstat(part)
+        if point.exists() and os.path.samestat(point.stat(), part_stat):
             return
         point.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-        if stat.S_ISDIR(found.st_mode):
+        if stat.S_ISDIR(part_stat.st_mode):
             point.mkdir(exist_ok=True)
         else:
             point.touch()
@@ -45,28 +45,28 @@ def mount_part(volume: Path, sub_path: str, point: Path, bind: Callable[[Path, P
 
 @contextmanager
 def _opened(volume: Path, parts: tuple[str, ...]) -> Iterator[int]:
-    there = os.open(volume, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
+    current = os.open(volume, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         for part in parts:
             try:
-                inner = os.open(part, _OPEN, dir_fd=there)
+                inner = os.open(part, _OPEN, dir_fd=current)
             except FileNotFoundError:
-                os.mkdir(part, dir_fd=there)
-                inner = os.open(part, _OPEN, dir_fd=there)
+                os.mkdir(part, dir_fd=current)
+                inner = os.open(part, _OPEN, dir_fd=current)
                 os.chmod(f"/proc/self/fd/{inner}", EVERYBODYS)
-            os.close(there)
-            there = inner
-            if stat.S_ISLNK(os.fstat(there).st_mode):
+            os.close(current)
+            current = inner
+            if stat.S_ISLNK(os.fstat(current).st_mode):
                 raise Forbidden(f"{part} is a link in the volume", hint="use the link's target as the subPath")
-        yield there
+        yield current
     finally:
-        os.close(there)
+        os.close(current)
 
 
 def forget_parts(home: Path) -> None:
     """Removes the mount points, once nothing is mounted there.
 
-    What still is one stays, with all that is in it. Raises OSError.
+    A point that is still mounted stays, with all that is in it. Raises OSError.
     """
     for point in home.iterdir() if home.is_dir() else ():
         if point.is_dir() and not point.is_symlink():

@@ -1,1 +1,4 @@
-"""The child process that answers names and carries connections between Instances. It starts in ``process``."""
+"""The carrier is the child process that answers DNS queries and carries connections between Instances.
+
+It starts in ``process``.
+"""

@@ -1,6 +1,6 @@
 """Keeps outgoing connections open for other nodes to use, on a node that they cannot dial.
 
-Some are always ready, and more where many were used lately. What comes on one is an ordinary connection from then on: the other
+Some are always ready, and more where many were used lately. Once another node uses one, it is an ordinary connection: the other
 end begins TLS, and asks for a replica.
 """
 
@@ -29,7 +29,7 @@ AGAIN_S = (1.0, 30.0)
 
 
 class WaitingConnections:
-    """Keeps connections waiting at meeting places, and gives ``serve`` each on which another node has come."""
+    """Keeps connections waiting at meeting places, and calls ``serve`` with each that another node begins to use."""
 
     def __init__(self, context: ssl.SSLContext, serve: Callable[[Stream], Coroutine[None, None, None]]) -> None:
         self._context = context
@@ -39,7 +39,7 @@ class WaitingConnections:
 
     def sync(self, meetings: tuple[Meeting, ...]) -> None:
         """Keeps connections waiting at exactly these places. Level-triggered."""
-        for meeting in [one for one in self._keepers if one not in meetings]:
+        for meeting in [kept for kept in self._keepers if kept not in meetings]:
             self._keepers.pop(meeting).cancel()
         for meeting in meetings:
             if meeting not in self._keepers:
@@ -64,8 +64,8 @@ class WaitingConnections:
                     ready.add(asyncio.create_task(self._wait(meeting)))
                 done, _ = await asyncio.wait(ready | pause, return_when=asyncio.FIRST_COMPLETED)
                 ended, ready = ready & done, ready - done
-                if worked := [one for one in ended if one.exception() is None]:
-                    used.extend(time.monotonic() for one in worked if one.result())
+                if worked := [task for task in ended if task.exception() is None]:
+                    used.extend(time.monotonic() for task in worked if task.result())
                     again_s = AGAIN_S[0]
                     if pause:
                         pause.pop().cancel()
@@ -80,8 +80,8 @@ class WaitingConnections:
                     pause.add(asyncio.create_task(asyncio.sleep(pause_s, False)))
                     again_s = min(2 * again_s, AGAIN_S[1])
         finally:
-            for one in ready | pause:
-                one.cancel()
+            for task in ready | pause:
+                task.cancel()
 
     async def _wait(self, meeting: Meeting) -> bool:
         """Keeps one connection waiting, and begins to serve the node that comes on it. False if none came within WAIT_S.

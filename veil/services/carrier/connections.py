@@ -33,10 +33,10 @@ HANDSHAKE_MAX_S = 300.0
 """How long all addresses of a node may take together. Each has a shorter limit of its own."""
 
 AWAY_S = 5.0
-"""How often a machine that has vanished is looked for. No program waits for it meanwhile, as long as there are others."""
+"""How often the carrier dials a machine that has vanished. No program waits for it meanwhile, as long as there are others."""
 
 NO_ANSWER = "its machine does not answer"
-"""The log has this for each program that has waited for a node in vain."""
+"""The log gets this message for each program that has waited for a node in vain."""
 
 
 class Connections:
@@ -64,7 +64,7 @@ class Connections:
                 return await _ask(pooled, asked)
             except ConnectionRefusedError:
                 raise
-            except TimeoutError:  # its machine has gone, and took all of them along
+            except TimeoutError:  # its machine has gone, so all pooled connections are dead
                 self._lose(peer)
                 raise TimeoutError(NO_ANSWER) from None
             except Failed:
@@ -104,13 +104,13 @@ class Connections:
         error: Exception = ConnectionError("it has no address")
         for host in address.hosts or ("",) * bool(address.token):
             try:
-                made = await self._reach(peer, address, host)
-            except (*Failed, TimeoutError) as failed:
-                error = failed
+                shared = await self._reach(peer, address, host)
+            except (*Failed, TimeoutError) as failure:
+                error = failure
                 continue
-            if peer_of(made.writer) == peer:
-                return made
-            made.abort()
+            if peer_of(shared.writer) == peer:
+                return shared
+            shared.abort()
             error = ConnectionError(f"a node other than {peer_id_text(peer)} answers at {host}")
         raise error
 
@@ -143,19 +143,19 @@ class Connections:
             del self._away[peer]
 
 
-async def _ask(shared: Stream, asked: bytes) -> Stream:
-    """Returns ``shared`` once the other end has said yes. Raises ConnectionRefusedError for another word.
+async def _ask(shared: Stream, request: bytes) -> Stream:
+    """Sends a request, and returns ``shared`` once the other end has accepted it. Raises ConnectionRefusedError if it refuses.
 
     Any failure ends the connection: a yes that comes late would leave the replica with a client that never speaks or ends.
     """
     try:
         async with asyncio.timeout(CONNECT_S):
-            shared.writer.write(len(asked).to_bytes(4) + asked)
-            said = await shared.reader.readexactly(1)
+            shared.writer.write(len(request).to_bytes(4) + request)
+            answer = await shared.reader.readexactly(1)
     except BaseException:
         shared.abort()
         raise
-    if said != YES:
+    if answer != YES:
         shared.abort()
-        raise ConnectionRefusedError("its node refuses the connection" if said == NO else "nothing listens there")
+        raise ConnectionRefusedError("its node refuses the connection" if answer == NO else "nothing listens there")
     return shared

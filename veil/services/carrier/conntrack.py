@@ -1,6 +1,6 @@
-"""Asks the kernel where a datagram was sent to before the firewall led it here. The kernel remembers that of each flow.
+"""Asks the kernel where a datagram was sent to before the firewall redirected it here. The kernel remembers that of each flow.
 
-For TCP it says so at the connection itself (SO_ORIGINAL_DST). Source: linux/netfilter/nfnetlink_conntrack.h.
+For TCP the connection itself reports it (SO_ORIGINAL_DST). Source: linux/netfilter/nfnetlink_conntrack.h.
 """
 
 import socket
@@ -33,18 +33,20 @@ class Flows:
         self._socket: socket.socket | None = None
 
     def kernel(self) -> socket.socket:
-        """Returns the socket for the questions. They are about the network of the thread that calls this first."""
+        """Returns the socket for the queries. They concern the network namespace of the thread that calls this first."""
         if self._socket is None:
             self._socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_NETFILTER)
             self._socket.settimeout(ANSWER_S)
         return self._socket
 
     def meant(self, client: tuple[str, int]) -> tuple[str, int]:
-        """Returns where ``client`` sent what has just come from it; nowhere for what was sent to here.
+        """Returns the original destination of the datagram that has just come from ``client``.
+
+        It returns ``("", 0)`` if the datagram was not redirected. Raises OSError if the kernel does not report the destination.
 
         Raises OSError where the kernel does not say it."""
-        answers = _tuple(_REPLY, self._here, client)
-        request = _FAMILY + answers
+        reply_tuple = _tuple(_REPLY, self._here, client)
+        request = _FAMILY + reply_tuple
         kernel = self.kernel()
         kernel.send(_HEADER.pack(_HEADER.size + len(request), _GET, _REQUEST, 0, 0) + request)
         reply = kernel.recv(_BUFFER_BYTES)
@@ -54,8 +56,8 @@ class Flows:
         original = _parts(_parts(reply[_HEADER.size + len(_FAMILY) :])[_ORIGINAL])
         address = _parts(original[_ADDRESSES])[_DESTINATION]
         port = _parts(original[_PORTS])[_DESTINATION_PORT]
-        found = socket.inet_ntoa(address), int.from_bytes(port)
-        return ("", 0) if found == self._here else found
+        destination = socket.inet_ntoa(address), int.from_bytes(port)
+        return ("", 0) if destination == self._here else destination
 
     def close(self) -> None:
         if self._socket is not None:
@@ -75,7 +77,7 @@ def _attribute(kind: int, value: bytes) -> bytes:
 
 
 def _parts(value: bytes) -> dict[int, bytes]:
-    """Attributes by their kind."""
+    """Returns netlink attributes by their kind."""
     return dict(_each(value))
 
 

@@ -2,7 +2,7 @@
 
 Between two nodes they travel on a connection, each in a frame: four bytes that say how many follow, four for the number of its
 flow, and what was sent. All flows from the Instances of one workload here to one port of a replica share a connection. So nothing
-is lost or out of order between the nodes, and one that is late keeps others waiting. Where a connection is full, datagrams are
+is lost or out of order between the nodes, and a late datagram keeps others waiting. Where a connection is full, datagrams are
 dropped, as a network would.
 
 A flow is all that one socket sends to one address. It stays with its replica until it has been silent for IDLE_S.
@@ -32,7 +32,7 @@ IDLE_S = 60.0
 """A program that is silent for longer may be led to another replica."""
 
 CERTAIN_S = 25.0
-"""How long the kernel surely remembers where a flow goes: then it is asked again."""
+"""How long the kernel surely remembers where a flow goes. After a longer silence the carrier asks it again."""
 
 FLOWS_MAX = 1024
 """How many flows one Instance may have at a time."""
@@ -53,14 +53,14 @@ HEAD_BYTES = 4
 _END = bytes(HEAD_BYTES)
 
 Heard = Callable[[int, bytes], None]
-"""Takes an answer to a flow."""
+"""Such a function receives a flow's number and a datagram."""
 
 
 class FlowDestinations(Protocol):
     """Knows where the flows that end at one socket were meant to go."""
 
     def meant(self, client: tuple[str, int]) -> tuple[str, int]:
-        """Returns the service's address and port; nowhere for none. Raises OSError."""
+        """Returns the service's address and port; ``("", 0)`` for none. Raises OSError."""
         ...
 
     def close(self) -> None: ...
@@ -75,10 +75,10 @@ class Sockets:
         self._look_s = -math.inf
         self._heard = heard
         self._open: dict[int, tuple[socket.socket, float]] = {}
-        """The one that was used last comes last."""
+        """Each flow's socket and when it was last used. The flow that was used last comes last."""
 
     def send(self, flow: int, data: bytes) -> None:
-        """Sends a datagram of a flow; one that no program takes is lost."""
+        """Sends a datagram of a flow; it is lost if no program listens."""
         now_s = asyncio.get_running_loop().time()
         if now_s >= self._look_s:
             self._look_s = now_s + HOST_S
@@ -87,37 +87,37 @@ class Sockets:
                 self._to = host, self._to[1]
         if not self._to[0]:
             return
-        one = self._open.pop(flow)[0] if flow in self._open else self._connect(flow)
-        self._open[flow] = one, now_s
+        sock = self._open.pop(flow)[0] if flow in self._open else self._connect(flow)
+        self._open[flow] = sock, now_s
         try:
-            one.send(data)
+            sock.send(data)
         except OSError as error:
             log.debug("cannot send to %s:%d: %s", *self._to, error.strerror)
 
     def _connect(self, flow: int) -> socket.socket:
-        """Opens a flow's socket in the place of the silent ones, or of the one that has been silent for longest."""
+        """Opens a flow's socket. It first closes the silent ones and, at FLOWS_MAX, the one that has been silent for longest."""
         loop = asyncio.get_running_loop()
         for silent in [number for number, (_, used_s) in self._open.items() if loop.time() - used_s > 2 * IDLE_S]:
             self._close(silent)
         if len(self._open) >= FLOWS_MAX:
             self._close(next(iter(self._open)))
-        one = socket.socket(type=socket.SOCK_DGRAM)
-        one.setblocking(False)
-        one.connect(self._to)
-        loop.add_reader(one, self._read, flow, one)
-        return one
+        sock = socket.socket(type=socket.SOCK_DGRAM)
+        sock.setblocking(False)
+        sock.connect(self._to)
+        loop.add_reader(sock, self._read, flow, sock)
+        return sock
 
-    def _read(self, flow: int, one: socket.socket) -> None:
+    def _read(self, flow: int, sock: socket.socket) -> None:
         try:
-            data = one.recv(DATAGRAM_MAX_BYTES)
+            data = sock.recv(DATAGRAM_MAX_BYTES)
         except OSError:
             return  # nobody listens there
         self._heard(flow, data)
 
     def _close(self, flow: int) -> None:
-        one, _ = self._open.pop(flow)
-        asyncio.get_running_loop().remove_reader(one)
-        one.close()
+        sock, _ = self._open.pop(flow)
+        asyncio.get_running_loop().remove_reader(sock)
+        sock.close()
 
     def close(self) -> None:
         for flow in [*self._open]:
@@ -131,7 +131,7 @@ def write(shared: Stream, flow: int, data: bytes) -> None:
 
 
 async def read(shared: Stream, heard: Heard) -> None:
-    """Gives ``heard`` each datagram until the other end has no more to say. Raises what connections end with."""
+    """Calls ``heard`` with each datagram until the other end has ended its direction. Raises OSError, EOFError."""
     while size := int.from_bytes(await shared.reader.readexactly(HEAD_BYTES)):
         if not HEAD_BYTES <= size <= HEAD_BYTES + DATAGRAM_MAX_BYTES:
             raise ConnectionError(f"a datagram of {size} bytes")
@@ -160,13 +160,13 @@ class _Flow:
     """The flow's destination, as the program knows it."""
     used_s: float
     is_refused: bool = False
-    """True if it leads nowhere: that is not looked up for each datagram."""
+    """True if the flow leads nowhere. The carrier remembers that, so as not to look it up for each datagram."""
     lane: "_Lane | None" = None
     waiting: list[bytes] = field(default_factory=list)
 
 
 class _Lane:
-    """A way to one port of a replica, for one workload's flows."""
+    """Carries the flows of one workload to one port of a replica."""
 
     def __init__(self, target: Target, source: ConnectionSource) -> None:
         self.target, self.source = target, source
@@ -178,7 +178,7 @@ class _Lane:
 class Datagrams(asyncio.DatagramProtocol):
     """Carries what this node's Instances send to services.
 
-    ``lookups`` returns what is known now, ``kernel`` where a flow goes. Several that share ``count`` share FLOWS_MAX.
+    ``lookups`` returns what is known now, and ``kernel`` says where a flow goes. Objects that share ``count`` share FLOWS_MAX.
     """
 
     def __init__(
@@ -200,12 +200,12 @@ class Datagrams(asyncio.DatagramProtocol):
         self._lanes: dict[tuple[Target, ConnectionSource], asyncio.Task[_Lane]] = {}
         self._count = Counter[str]() if count is None else count
         self._next = 0
-        self._is_unsaid = False
+        self._has_warned = False
         self._tasks = TaskSet()
 
     @property
     def is_idle(self) -> bool:
-        """True if it has no flow and no way to a replica."""
+        """True if it has no flow and no lane to a replica."""
         return not (self._flows or self._lanes)
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -214,7 +214,7 @@ class Datagrams(asyncio.DatagramProtocol):
     def datagram_received(self, data: bytes, addr: tuple[str, int]) -> None:
         now_s = asyncio.get_running_loop().time()
         flow = self._flows.get(addr)
-        if flow is not None and now_s - flow.used_s > CERTAIN_S and self._meant(addr) != flow.to:
+        if flow is not None and now_s - flow.used_s > CERTAIN_S and self._destination_of(addr) != flow.to:
             self._forget(flow)
             flow = None
         if flow is None:
@@ -228,16 +228,16 @@ class Datagrams(asyncio.DatagramProtocol):
             flow.waiting.append(data)
 
     def sweep(self) -> None:
-        """End what has been silent, and what leads there no more: the next datagram finds another way."""
+        """Ends the flows that are silent or whose replica is no target any more. The next datagram then finds another lane."""
         now_s, lookups = asyncio.get_running_loop().time(), self._lookups()
         targets: dict[tuple[str, tuple[str, int]], Sequence[Target]] = {}
         for flow in [*self._flows.values()]:
-            meant = flow.client[0], flow.to
-            if meant not in targets:
+            flow_key = flow.client[0], flow.to
+            if flow_key not in targets:
                 goal = self._goal(lookups, flow.client, flow.to)
-                targets[meant] = goal.targets(flow.to[1], "UDP") if goal is not None else []
-            is_left = flow.lane is not None and flow.lane.target not in targets[meant]
-            if is_left or flow.is_refused or now_s - flow.used_s > IDLE_S:
+                targets[flow_key] = goal.targets(flow.to[1], "UDP") if goal is not None else []
+            is_stale = flow.lane is not None and flow.lane.target not in targets[flow_key]
+            if is_stale or flow.is_refused or now_s - flow.used_s > IDLE_S:
                 self._forget(flow)
         for key, opening in [*self._lanes.items()]:
             if opening.done() and not opening.cancelled() and opening.exception() is None and not opening.result().flows:
@@ -248,16 +248,16 @@ class Datagrams(asyncio.DatagramProtocol):
         self._transport.close()
         self._kernel.close()
 
-    def _meant(self, client: tuple[str, int]) -> tuple[str, int]:
+    def _destination_of(self, client: tuple[str, int]) -> tuple[str, int]:
         try:
             return self._kernel.meant(client)
         except OSError as error:
-            if not self._is_unsaid:
+            if not self._has_warned:
                 log.warning(
                     "UDP is not forwarded, because the kernel does not report a datagram's destination: %s",
                     error.strerror or error,
                 )
-            self._is_unsaid = True
+            self._has_warned = True
             return "", 0
 
     def _goal(self, lookups: Lookups, client: tuple[str, int], to: tuple[str, int]) -> Goal | AddressGoal | None:
@@ -267,14 +267,14 @@ class Datagrams(asyncio.DatagramProtocol):
     def _begin(self, client: tuple[str, int], now_s: float) -> _Flow | None:
         if self._count[client[0]] >= FLOWS_MAX:
             return None
-        to = self._meant(client)
+        to = self._destination_of(client)
         goal = self._goal(self._lookups(), client, to)
         self._next = (self._next + 1) % 2**32
         flow = _Flow(client=client, number=self._next, to=to, used_s=now_s, is_refused=goal is None)
         self._flows[client] = flow
         self._count[client[0]] += 1
         if goal is not None:
-            self._tasks.start(self._lead(flow, goal))
+            self._tasks.start(self._assign_lane(flow, goal))
         return flow
 
     def _forget(self, flow: _Flow) -> None:
@@ -285,10 +285,10 @@ class Datagrams(asyncio.DatagramProtocol):
         if flow.lane is not None:
             flow.lane.flows.pop(flow.number, None)
 
-    async def _lead(self, flow: _Flow, goal: Goal | AddressGoal) -> None:
+    async def _assign_lane(self, flow: _Flow, goal: Goal | AddressGoal) -> None:
         """Leads a flow to the first replica that is reached; where none is, the next datagram tries again."""
         now_s = asyncio.get_running_loop().time()
-        self._avoided = {one: until_s for one, until_s in self._avoided.items() if until_s > now_s}
+        self._avoided = {avoided: until_s for avoided, until_s in self._avoided.items() if until_s > now_s}
         for target in in_order(goal.targets(flow.to[1], "UDP"), self._avoided, now_s, self._connections.is_away):
             key = target, goal.source
             opening = self._lanes.get(key) or asyncio.get_running_loop().create_task(self._open(target, goal))

@@ -1,8 +1,8 @@
 """The gateway serves the Instances of a node that is a Kubernetes cluster: ``python -m veil.services.carrier.gateway DIRECTORY``.
 
-It does the work of :mod:`veil.services.carrier.process` without privileges, as a second container of the node's pod, and goes on
-while the node's container restarts. It knows a pod by its address, and what the pod wants by the port
-(:mod:`veil.services.routes`). It accepts no connections of other nodes: it keeps some waiting where they can get to them.
+It does the work of :mod:`veil.services.carrier.process` without privileges, as a second container of the node's pod, and keeps
+running while the node's container restarts. It knows a pod by its address, and what the pod wants by the port
+(:mod:`veil.services.routes`). It accepts no connections from other nodes: it keeps some waiting at places that they can reach.
 """
 
 import asyncio
@@ -43,7 +43,10 @@ QUICK_S = 0.2
 """How often the gateway looks for new routes while it has any: a program may be waiting for one."""
 
 VOUCHED_S = 60.0
-"""How long the gateway connects to pods without the node's word. It covers a restart of the node, and is twice a lease."""
+"""How long the gateway connects to pods after the node last vouched for their addresses.
+
+It covers a restart of the node, and is twice a lease.
+"""
 
 ASKED_MAX = 64
 """How many names without a route are remembered of one Instance."""
@@ -81,13 +84,13 @@ class GatewayView:
             self._is_alone = is_alone
             self._look()
         lookups = self()
-        self._checks.sync([one for one in lookups.routes.values() if not one.is_dns])
-        here = {one.instance for one in lookups.state.served}
+        self._checks.sync([route for route in lookups.routes.values() if not route.is_dns])
+        here = {served.instance for served in lookups.state.served}
         self._asked = {
             instance: missing
             for instance, names in self._asked.items()
             if instance in here
-            and (missing := tuple(one for one in names if one in lookups.state.addresses and one not in lookups.routes))
+            and (missing := tuple(name for name in names if name in lookups.state.addresses and name not in lookups.routes))
         }
         report, (last, written_s) = GatewayReport(asked={**self._asked}), self._reported
         if report != last or abs(self._now_s() - written_s) >= TOUCH_S:

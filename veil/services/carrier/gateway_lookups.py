@@ -50,9 +50,9 @@ class GatewayLookups(Lookups):
     """Answers as :class:`Lookups` does, for Instances whose pods have an address."""
 
     def __init__(self, state: CarrierState, facts: GatewayFacts) -> None:
-        super().__init__(structs.replace(state, served=tuple(one for one in state.served if one.address)))
+        super().__init__(structs.replace(state, served=tuple(instance for instance in state.served if instance.address)))
         self.facts = facts
-        self.routes = {one.called: one for one in state.gateway.routes if one.address}
+        self.routes = {route.called: route for route in state.gateway.routes if route.address}
         self.ports = {
             (port.protocol, port.at): (state.addresses[called], port.port)
             for called, route in self.routes.items()
@@ -71,21 +71,21 @@ class GatewayLookups(Lookups):
         return self._names[namespace]
 
     def here(self, key: ReplicaKey, port: int, protocol: Protocol, source: ConnectionSource) -> str:
-        """Without the node's word, an address may be that of another tenant's pod by now."""
+        """Answers as the base class does while the node vouches. Otherwise an address may be another tenant's pod's by now."""
         return super().here(key, port, protocol, source) if self.facts.is_vouched() else ""
 
 
 class _GatewayNames(Names):
     def __init__(self, lookups: GatewayLookups, namespace: str, unheard: Collection[str], **others: Any) -> None:
-        served = [structs.replace(one, names=()) for one in lookups.state.served if one.namespace == namespace]
+        served = [structs.replace(instance, names=()) for instance in lookups.state.served if instance.namespace == namespace]
         super().__init__(
-            served, {called: one.address for called, one in lookups.routes.items() if not one.is_dns}, unheard, **others
+            served, {called: route.address for called, route in lookups.routes.items() if not route.is_dns}, unheard, **others
         )
         self._lookups = lookups
-        self._closed = [ip_network(one) for one in lookups.state.gateway.closed]
+        self._closed = [ip_network(network) for network in lookups.state.gateway.closed]
 
     def may_come(self, question: Message, address: str) -> bool:
-        """A pod runs before Kubernetes reports its address, and a name exists before its route."""
+        """True if the answer may come soon: a pod runs before Kubernetes reports its address, and a name precedes its route."""
         if address not in self._by_address:
             return True
         if not (called := self._without_route(question, address)):

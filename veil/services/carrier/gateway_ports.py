@@ -25,8 +25,10 @@ OTHERS_S = 1.0
 """How much later than here a route may work on other machines: kube-proxy loads its rules at most once a second."""
 
 UNSEEN_S = 3.0
-"""A route that the gateway cannot try counts as open after this time. It has ports for UDP alone, or the cluster leads no pod
-back to itself."""
+"""A route that the gateway cannot try counts as open after this time.
+
+It has ports for UDP alone, or the cluster does not route a pod back to itself.
+"""
 
 AGAIN_S = 0.1
 
@@ -47,7 +49,7 @@ class GatewayPorts:
         """Opens and closes ports. Level-triggered. Raises OSError."""
         if (lookups := self._lookups()) is self._synced:
             return
-        resolvers = {(one.called, one.ports[0].at) for one in lookups.routes.values() if one.is_dns}
+        resolvers = {(route.called, route.ports[0].at) for route in lookups.routes.values() if route.is_dns}
         for key in self._resolvers.keys() - resolvers:
             await self._resolvers.pop(key).aclose()
         for at in [at for at in self._streams if ("TCP", at) not in lookups.ports]:
@@ -83,7 +85,7 @@ class GatewayPorts:
 
 
 class _PortFlows:
-    """All flows to one port of the gateway mean the same."""
+    """Reports the same destination for all flows to one port of the gateway."""
 
     def __init__(self, lookups: Callable[[], GatewayLookups], at: int) -> None:
         self._lookups = lookups
@@ -108,7 +110,7 @@ async def accepts(host: str, port: int) -> bool:
 
 
 class RouteChecks:
-    """Connects to each new route until it leads back here. A program that got its address before would be refused."""
+    """Connects to each new route until it leads back here. A program that got the address earlier would be refused."""
 
     def __init__(self, accepts: Callable[[str, int], Awaitable[bool]] = accepts) -> None:
         self._accepts = accepts
@@ -125,7 +127,7 @@ class RouteChecks:
         return route in self._checks and self._checks[route].done()
 
     async def _check(self, route: GatewayRoute) -> None:
-        ports = [one.port for one in route.ports if one.protocol == "TCP"]
+        ports = [route_port.port for route_port in route.ports if route_port.protocol == "TCP"]
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(UNSEEN_S):
                 while not (ports and await self._accepts(route.address, ports[-1])):  # noqa: ASYNC110 - nothing announces it

@@ -1,8 +1,8 @@
 """Writes what haproxy needs to serve the sites of this machine: its configuration and the files beside it. Pure.
 
-haproxy looks a host up in one table and the path below it in two others. So rules cost a request nothing, and no name that
-a user wrote stands where it could be a directive. Its worker lives in a directory in which there is nothing but sockets, one
-for each port of a service, and is nobody outside.
+haproxy looks a host up in one table and the path below it in two others. So rules cost a request nothing, and no name that a user
+wrote stands where it could be a directive. Its worker is confined to a directory that has nothing but sockets, one for each port
+of a service, and has no rights outside.
 
 Source: https://docs.haproxy.org/2.6/configuration.html. The longest entry of a ``map_beg`` that fits is found first; of a
 ``map_end``, the first in the file.
@@ -23,22 +23,24 @@ HOSTS, CHALLENGES, REDIRECTS = "hosts.map", "challenges.map", "redirects.map"
 EXACT, PREFIX = "exact.map", "prefix.map"
 SUFFIXES, WIDER = "suffixes.map", "wider.map"
 SOCKETS = "sockets"
-"""The directory in which the worker lives."""
+"""The directory to which haproxy's worker is confined."""
 
 CONNECTIONS_MAX = 4096
-"""How many connections of clients haproxy holds at a time. Each takes up to 33 kB while it says something."""
+"""How many connections of clients haproxy holds at a time. Each takes up to 33 kB while it transfers data."""
 
 CLIENT_CONNECTIONS_MAX = 1024
 """How many connections may come from one address, behind which there may be a whole company or another proxy. The rest are for
 all other clients."""
 
 CLIENT_BITS = (32, 64)
-"""What of an address is one client's: with IPv4 all of it, with IPv6 the network, in which each client has 2^64 addresses."""
+"""How many bits of an address name one client: with IPv4 all, with IPv6 those of its network, which has 2^64 addresses."""
 
 LEAVES = r"(^|/|\\|%(25)*(2f|5c))(\.|%(25)*2e)(\.|%(25)*2e)?((;|%(25)*3b)[^/]*)?(/|\\|%(25)*(2f|5c)|$)"
-"""This matches a path with a part ``.`` or ``..``, however often it is encoded. By it a client would leave what an Ingress opens,
-because the service resolves it and haproxy does not. Browsers resolve it before they ask (RFC 3986, 5.2.4). Tomcat takes ``..;a``
-for one."""
+"""This matches a path with a part ``.`` or ``..``, however often it is encoded.
+
+With such a part a client could leave what an Ingress opens, because the service resolves it and haproxy does not. Browsers
+resolve it before they ask (RFC 3986, 5.2.4). Tomcat takes ``..;a`` for one.
+"""
 
 NOBODY = "nobody"
 """This backend gets the routes that lead to no existing port."""
@@ -54,11 +56,11 @@ _NO_SERVICE = 'http-request return status 503 content-type text/plain string "Th
 _HOST = re.compile(r"((\*\.)?[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?")
 _PATH = re.compile(r"/[-A-Za-z0-9._~%!&',;:@=+/]*")
 _PROOF = re.compile(r"[-_A-Za-z0-9]*")
-"""What the tables have of others' words. None of it ends a word or a line."""
+"""Users' hosts, paths and thumbprints must match these patterns to get into the tables. None of them can end a word or a line."""
 
 
 class WebPorts(NamedTuple):
-    """This machine's ports for HTTP and HTTPS; 0 for one that cannot be had."""
+    """This machine's ports for HTTP and HTTPS; 0 for one that is not available."""
 
     http: int
     https: int
@@ -69,22 +71,28 @@ def files(
 ) -> dict[str, str]:
     """Returns haproxy's files, by their names below ``directory``.
 
-    ``user``: the worker's ids. A site whose names or paths are none is left out.
+    ``user`` has the worker's ids. A site with an invalid name or path is left out.
     """
     state = structs.replace(
         state,
         sites=tuple(filter(_is_sound, state.sites)),
-        certificates=tuple(one for one in state.certificates if one.hosts and all(map(_HOST.fullmatch, one.hosts))),
+        certificates=tuple(
+            certificate
+            for certificate in state.certificates
+            if certificate.hosts and all(map(_HOST.fullmatch, certificate.hosts))
+        ),
     )
-    found = {CONFIGURATION: _configuration(state, directory, ports, user, has_ipv6)}
+    contents = {CONFIGURATION: _configuration(state, directory, ports, user, has_ipv6)}
     numbers = {site: str(number) for number, site in enumerate(state.sites)}
-    found[HOSTS] = _table((site.host or ANY_HOST, number) for site, number in numbers.items())
-    found |= _path_tables(numbers) | _wildcard_tables(numbers)
-    found[CHALLENGES] = _table((site.host, site.thumbprint) for site in numbers if site.thumbprint)
-    found[REDIRECTS] = _table((number, "yes") for site, number in numbers.items() if site.redirect and ports.https)
-    certificates = {f"{_digest(one.pem)}.pem": one for one in state.certificates}
-    found[CERTIFICATES] = _table((str(directory / name), " ".join(one.hosts)) for name, one in certificates.items())
-    return found | {name: one.pem for name, one in certificates.items()}
+    contents[HOSTS] = _table((site.host or ANY_HOST, number) for site, number in numbers.items())
+    contents |= _path_tables(numbers) | _wildcard_tables(numbers)
+    contents[CHALLENGES] = _table((site.host, site.thumbprint) for site in numbers if site.thumbprint)
+    contents[REDIRECTS] = _table((number, "yes") for site, number in numbers.items() if site.redirect and ports.https)
+    certificates = {f"{_digest(certificate.pem)}.pem": certificate for certificate in state.certificates}
+    contents[CERTIFICATES] = _table(
+        (str(directory / name), " ".join(certificate.hosts)) for name, certificate in certificates.items()
+    )
+    return contents | {name: certificate.pem for name, certificate in certificates.items()}
 
 
 def socket_of(route: SiteRoute) -> str:
@@ -93,7 +101,7 @@ def socket_of(route: SiteRoute) -> str:
 
 
 def _is_sound(site: Site) -> bool:
-    """The node has checked it, and a node of an earlier version may have done so less well."""
+    """True if a site's host, paths and thumbprint are safe to write. A node of an earlier version may have checked less well."""
     paths = all(_PATH.fullmatch(route.path) for route in site.ways)
     return paths and bool(_HOST.fullmatch(site.host) and _PROOF.fullmatch(site.thumbprint))
 
@@ -114,7 +122,7 @@ def _path_tables(numbers: dict[Site, str]) -> dict[str, str]:
 def _wildcard_tables(numbers: dict[Site, str]) -> dict[str, str]:
     """Returns the wildcards by their suffixes, and for each site the next wider one, which gets what no path matches.
 
-    That is one of the same namespace: no other may answer under a site's name.
+    The wider site is one of the same namespace: no other namespace may answer under a site's name.
     """
     wildcards = {(site.namespace, site.host): number + _BY_SUFFIX for site, number in numbers.items() if _matches_by_suffix(site)}
     suffixes = [(host.removeprefix("*"), name) for (_, host), name in wildcards.items() if host]
@@ -166,11 +174,11 @@ def _digest(text: str) -> str:
 
 
 def _table(lines: Iterable[tuple[str, str]]) -> str:
-    """The first line of a key counts."""
-    found: dict[str, str] = {}
+    """Returns the text of a map file. The first line of a key counts."""
+    values: dict[str, str] = {}
     for key, value in lines:
-        found.setdefault(key, value)
-    return "".join(f"{key} {value}\n" for key, value in found.items())
+        values.setdefault(key, value)
+    return "".join(f"{key} {value}\n" for key, value in values.items())
 
 
 def _configuration(state: CarrierState, directory: Path, ports: WebPorts, user: tuple[int, int], has_ipv6: bool) -> str:
@@ -178,9 +186,9 @@ def _configuration(state: CarrierState, directory: Path, ports: WebPorts, user: 
         return f"map_str({directory / name})"
 
     tls = f" ssl strict-sni crt-list {directory / CERTIFICATES} alpn h2,http/1.1"
-    open_ports = [(port, how) for port, how in ((ports.http, ""), (ports.https, tls)) if port]
-    binds = [f"bind *:{port}{how}" for port, how in open_ports]
-    binds += [f"bind :::{port} v6only{how}" for port, how in open_ports if has_ipv6]
+    open_ports = [(port, options) for port, options in ((ports.http, ""), (ports.https, tls)) if port]
+    binds = [f"bind *:{port}{options}" for port, options in open_ports]
+    binds += [f"bind :::{port} v6only{options}" for port, options in open_ports if has_ipv6]
     port = "" if ports.https == 443 else f":{ports.https}"
     challenge = "{ path -m reg ^/\\.well-known/acme-challenge/[-_A-Za-z0-9]+$ }"
     splits = {_backend(shares): shares for site in state.sites for shares in _by_path(site) if len(shares) > 1}

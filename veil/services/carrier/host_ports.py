@@ -1,6 +1,6 @@
 """Opens the ports of this machine at which clients from outside reach a service.
 
-They are taken alone: a program that has one already keeps it, and it is tried again until the port is free.
+The carrier does not share these ports. A program that has one already keeps it, and the carrier tries again until it is free.
 """
 
 import asyncio
@@ -33,16 +33,16 @@ class HostPorts:
         self._taken: set[int] = set()
 
     async def sync(self) -> None:
-        """Listen at exactly the ports that are asked for; of two services with the same one the first by name has it."""
+        """Listens at exactly the ports that services ask for. Of two services with the same port, the first by name gets it."""
         wanted = self._lookups().host_ports
         for port in [port for port, (host_port, _) in self._open.items() if wanted.get(port) != host_port]:
             self._open.pop(port)[1].close()
         for port, host_port in wanted.items():
             if port not in self._open:
                 await self._listen(port, host_port)
-        said = json.dumps(sorted(self._open))
-        if not self._record.exists() or self._record.read_text() != said:
-            self._record.write_text(said)
+        open_ports = json.dumps(sorted(self._open))
+        if not self._record.exists() or self._record.read_text() != open_ports:
+            self._record.write_text(open_ports)
 
     def close(self) -> None:
         """Stops listening; open connections go on."""

@@ -1,4 +1,4 @@
-"""Accepts connections from other nodes to this one's Instances, on a home node's ticket or the committee's word."""
+"""Accepts other nodes' connections to this node's Instances, with a home node's ticket or the committee's confirmation."""
 
 import asyncio
 import logging
@@ -33,7 +33,7 @@ CONNECTIONS_MAX = 16384
 """How many connections all Instances of the node may have from other nodes at a time."""
 
 Attach = Callable[[Stream, PeerId, ReplicaKey], Awaitable[None]]
-"""Serves a member that asks for a replica's uplink."""
+"""Such a function serves a member that asks for a replica's uplink."""
 
 
 class Incoming:
@@ -101,12 +101,12 @@ class Incoming:
         return requested_uplink(data, cluster=cluster, me=self._identity.peer_id, now_s=time.time(), members=lookups.members)
 
     def _admit(self, data: bytes, on_identified: Callable[[PeerId], None]) -> tuple[bytes, Callable[[], str], int, Protocol]:
-        """Returns the Instance's namespace, what gives its address, its port and protocol, if the sender may go there.
+        """Checks a request. Returns the Instance's namespace, a function for its address, and its port and protocol.
 
         Raises Forbidden, SignatureInvalid, WireInvalid.
         """
         lookups = self._lookups()
-        peer, asked = check(
+        peer, request = check(
             data,
             cluster=ClusterId(lookups.state.cluster),
             me=self._identity.peer_id,
@@ -116,17 +116,22 @@ class Incoming:
             holders=lookups.holders,
         )
         on_identified(peer)
-        if isinstance(asked, AddressOpen):
-            if not lookups.addressed(asked, peer):
-                raise Forbidden(f"no Pod of its namespace accepts connections from {asked.workload} at that address and port")
-            return asked.namespace, lambda: self._lookups().addressed(asked, peer), asked.port, asked.protocol
-        key = ReplicaKey(ObjectId(asked.object_id), Generation(asked.generation), asked.replica)
-        source = ConnectionSource(asked.workload, asked.client)
-        if not lookups.here(key, asked.port, asked.protocol, source):
+        if isinstance(request, AddressOpen):
+            if not lookups.addressed(request, peer):
+                raise Forbidden(f"no Pod of its namespace accepts connections from {request.workload} at that address and port")
+            return request.namespace, lambda: self._lookups().addressed(request, peer), request.port, request.protocol
+        key = ReplicaKey(ObjectId(request.object_id), Generation(request.generation), request.replica)
+        source = ConnectionSource(request.workload, request.client)
+        if not lookups.here(key, request.port, request.protocol, source):
             raise NotFound("the replica is not here, or does not list the port")
-        if not lookups.admits(key, asked.port, asked.protocol, source, peer):
-            raise Forbidden(f"no NetworkPolicy allows connections from {asked.workload or asked.client}")
-        return key.namespace_id, lambda: self._lookups().here(key, asked.port, asked.protocol, source), asked.port, asked.protocol
+        if not lookups.admits(key, request.port, request.protocol, source, peer):
+            raise Forbidden(f"no NetworkPolicy allows connections from {request.workload or request.client}")
+        return (
+            key.namespace_id,
+            lambda: self._lookups().here(key, request.port, request.protocol, source),
+            request.port,
+            request.protocol,
+        )
 
 
 async def _connect(shared: Stream, address: str, port: int) -> bool:

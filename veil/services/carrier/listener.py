@@ -24,8 +24,11 @@ TLS = 0x16
 """The first byte of a handshake (RFC 8446, section 5.1)."""
 
 ADDRESS = Rate(128, 8.0)
-"""This limits the handshakes of one address that have led to nothing yet; each costs about a millisecond of a processor. A member
-has at most 32 under way, and others may be behind the same address."""
+"""This limits the handshakes from one address that have not identified a member yet; each costs about a millisecond of a
+processor.
+
+A member has at most 32 under way, and others may be behind the same address.
+"""
 
 TOTAL = Rate(1024, 128.0)
 PEER = Rate(4096, 256.0)
@@ -55,7 +58,7 @@ class PeerListener:
         return host, port
 
     def close(self) -> None:
-        """Stops accepting; what was accepted goes on."""
+        """Stops accepting. Accepted connections stay open."""
         self._running.cancel()
         self.listener.close()
 
@@ -73,7 +76,7 @@ class PeerListener:
                 self._tasks.start(self._serve(connection, address[0]))
             else:
                 connection.close()
-                self._say_refused(address[0])
+                self._log_refusal(address[0])
 
     async def _serve(self, connection: socket.socket, address: str) -> None:
         def identified(peer: PeerId) -> None:
@@ -98,7 +101,7 @@ class PeerListener:
         else:
             await self._meetings.serve(connection, identified)
 
-    def _say_refused(self, address: str) -> None:
+    def _log_refusal(self, address: str) -> None:
         """Logs the first, second, fourth, eighth refusal and so on, so that a flood does not fill the log as well."""
         count = self._admission.refused
         if count & (count - 1) == 0:

@@ -64,7 +64,7 @@ class AddressGoal(NamedTuple):
         return self.namespace
 
     def targets(self, port: int, protocol: Protocol = "TCP") -> list[Target]:
-        """Returns the port, if the source may connect to any workload on that node. The node then judges the very Pod."""
+        """Returns the port, if the source may connect to any workload on that node. The node then judges the exact Pod."""
         if self.peer is None:
             return []
         rules = self.policies.leaving(self.source.workload)
@@ -74,14 +74,14 @@ class AddressGoal(NamedTuple):
 
 
 class Goal(NamedTuple):
-    """What an address leads to for one source: any ready replica of a service, or the one that is called so."""
+    """Says what an address leads to for one source: any ready replica of a service, or the one named ``replica``."""
 
     service: Service
     replica: str
     source: ConnectionSource = ConnectionSource()
     policies: Policies = FREE
     is_inside: bool = True
-    """True if it is an Instance that goes there."""
+    """True if the source is an Instance, and no client from outside."""
     reach: SiteLimit | None = None
     """The site's limit on that Instance."""
 
@@ -96,40 +96,46 @@ class Goal(NamedTuple):
     def targets(self, port: int, protocol: Protocol = "TCP") -> list[ReplicaPort]:
         """Returns the ready replicas' ports behind one of the service's ports."""
         return [
-            ReplicaPort(PeerId(one.peer), ReplicaKey(ObjectId(of.object_id), Generation(one.generation), one.replica), target)
-            for of, target in self._backends(port, protocol)
-            if self._is_let_through(of, protocol, target)
-            for one in of.ready
-            if self.replica in ("", f"{of.called}-{one.replica}")
+            ReplicaPort(
+                PeerId(ready.peer), ReplicaKey(ObjectId(backend.object_id), Generation(ready.generation), ready.replica), target
+            )
+            for backend, target in self._backends(port, protocol)
+            if self._is_let_through(backend, protocol, target)
+            for ready in backend.ready
+            if self.replica in ("", f"{backend.called}-{ready.replica}")
         ]
 
     def is_barred(self, port: int, protocol: Protocol = "TCP") -> bool:
         """True if NetworkPolicies let the source through to no workload, whichever replicas are ready."""
         backends = [*self._backends(port, protocol)]
-        return bool(backends) and not any(self._is_let_through(of, protocol, target) for of, target in backends)
+        return bool(backends) and not any(self._is_let_through(backend, protocol, target) for backend, target in backends)
 
     def _backends(self, port: int, protocol: Protocol) -> Iterator[tuple[ServiceBackend, int]]:
-        """The workloads, and their own port."""
+        """Yields each workload with its own port behind the service's ``port``."""
         is_any = not (self.service.ports or self.service.udp_ports)
         ports = self.service.udp_ports if protocol == "UDP" else self.service.ports
-        for of in self.service.workloads:
-            targets = of.udp_targets if protocol == "UDP" else of.targets
-            yield of, port if is_any or port not in ports else targets[ports.index(port)]
+        for backend in self.service.workloads:
+            targets = backend.udp_targets if protocol == "UDP" else backend.targets
+            yield backend, port if is_any or port not in ports else targets[ports.index(port)]
 
-    def _is_let_through(self, to: ServiceBackend, protocol: Protocol, port: int) -> bool:
-        if self.reach is not None and not _is_named(to, self.service.namespace, self.reach):
+    def _is_let_through(self, backend: ServiceBackend, protocol: Protocol, port: int) -> bool:
+        if self.reach is not None and not _is_named(backend, self.service.namespace, self.reach):
             return False
         leaving = self.policies.leaving(self.source.workload) if self.is_inside else None
-        entering = self.policies.entering(to.name)
-        return passes(leaving, to.name, protocol, port) and passes(entering, self.source.end, protocol, port)
+        entering = self.policies.entering(backend.name)
+        return passes(leaving, backend.name, protocol, port) and passes(entering, self.source.end, protocol, port)
 
 
-def _is_named(to: ServiceBackend, namespace: str, reach: SiteLimit) -> bool:
-    """The owner's home node says what a service leads to. So the id counts, by which the connection is made.
+def _is_named(backend: ServiceBackend, namespace: str, reach: SiteLimit) -> bool:
+    """True if the site's limit names this workload, and the id fits that name.
+
+    The owner's home node says what a service leads to. So the check uses the id, by which the connection is made.
 
     A host cannot check which name an alias stands for: there the id only keeps the connection inside the namespace.
     """
-    return to.called in reach.workloads and to.object_id == object_id(namespace, to.name if is_alias(to.name) else to.called)
+    return backend.called in reach.workloads and backend.object_id == object_id(
+        namespace, backend.name if is_alias(backend.name) else backend.called
+    )
 
 
 class HostPort(NamedTuple):
@@ -147,27 +153,35 @@ class Lookups:
     def __init__(self, state: CarrierState) -> None:
         self.state = state
         self.members = frozenset(map(PeerId, state.members))
-        heard = {space.name for space in state.spaces if space.ticket}
+        with_ticket = {space.name for space in state.spaces if space.ticket}
         self._policies = {space.name: policies_of(space.policies) for space in state.spaces}
-        self._unheard = {one.namespace for one in state.served} - heard
-        self._named_ports = {_called(one): one.called for one in state.services}
-        self._confined = {one.address for one in state.served if not resolves(self._of(one.namespace).leaving(one.workload))}
-        self._confined |= {one.address for one in state.served if one.reach is not None or one.uplink is not None}
+        self._unheard = {instance.namespace for instance in state.served} - with_ticket
+        self._named_ports = {_called(service): service.called for service in state.services}
+        self._confined = {
+            instance.address
+            for instance in state.served
+            if not resolves(self._policies_in(instance.namespace).leaving(instance.workload))
+        }
+        self._confined |= {
+            instance.address for instance in state.served if instance.reach is not None or instance.uplink is not None
+        }
         pods = PodDns(state.services, state.addresses)
         self.names = Names(
             state.served, state.addresses, self._unheard, ports=self._named_ports, confined=self._confined, pods=pods
         )
-        self._hidden_names = {(one.namespace, one.alias): one.names[1] for one in state.served if one.alias} | {
+        self._hidden_names = {
+            (instance.namespace, instance.alias): instance.names[1] for instance in state.served if instance.alias
+        } | {
             (service.namespace, backend.name): backend.called
             for service in state.services
             for backend in service.workloads
             if is_alias(backend.name)
         }
-        self._asker = {one.address: one for one in state.served}
-        self._served = {one.instance: one for one in state.served}
-        self._spaces = {one.id: one for one in state.spaces}
-        self._open = frozenset(one.name for one in state.spaces if one.open)
-        self._peer_addresses = {one.peer: one for one in state.doors}
+        self._asker = {instance.address: instance for instance in state.served}
+        self._served = {instance.instance: instance for instance in state.served}
+        self._spaces = {space.id: space for space in state.spaces}
+        self._open = frozenset(space.name for space in state.spaces if space.open)
+        self._peer_addresses = {peer_address.peer: peer_address for peer_address in state.doors}
         self._goals = dict(_goals(state))
         self._pod_network = IPv4Network(state.pod_network) if state.pod_network else None
 
@@ -175,7 +189,7 @@ class Lookups:
         """Returns the Instance that has this address."""
         return self._asker.get(address)
 
-    def _of(self, namespace: str) -> Policies:
+    def _policies_in(self, namespace: str) -> Policies:
         return self._policies.get(namespace, FREE)
 
     def goal(self, asker: ServedInstance, address: str, port: int, protocol: Protocol = "TCP") -> Goal | AddressGoal | None:
@@ -189,39 +203,49 @@ class Lookups:
             return None
         if not (goal.service.hears(protocol, port) or asker.namespace in self._open):
             return None
-        goal = goal._replace(source=ConnectionSource(asker.workload), policies=self._of(asker.namespace), reach=asker.reach)
+        goal = goal._replace(
+            source=ConnectionSource(asker.workload), policies=self._policies_in(asker.namespace), reach=asker.reach
+        )
         return None if goal.is_barred(port, protocol) else goal
 
     def _address_goal(self, asker: ServedInstance, address: IPv4Address) -> AddressGoal | None:
-        """An Instance with a dataset gets none: its site allows workloads, and an address elsewhere names none."""
+        """Returns what a Pod's address leads to.
+
+        An Instance with a dataset gets None: its site allows workloads, not addresses.
+        """
         if address not in (self._pod_network or ()) or asker.reach is not None:
             return None
         space = self.space(namespace_id(asker.namespace))
         peer = space.blocks.get(str(block_around(address))) if space is not None else None
-        source, policies = ConnectionSource(asker.workload), self._of(asker.namespace)
+        source, policies = ConnectionSource(asker.workload), self._policies_in(asker.namespace)
         return AddressGoal(asker.namespace, address, PeerId(peer) if peer else None, source, policies)
 
     @functools.cached_property
     def host_ports(self) -> dict[int, HostPort]:
         """What each port of this machine leads to. Of two services with the same one the first by name has it."""
-        own = [(port, HostPort(_called(one), port)) for one in self.state.services if one.entrance for port in one.ports]
-        others = [(at, HostPort(_called(one), port)) for one in self.state.services for at, port in one.node_ports]
+        own = [
+            (port, HostPort(_called(service), port))
+            for service in self.state.services
+            if service.entrance
+            for port in service.ports
+        ]
+        others = [(at, HostPort(_called(service), port)) for service in self.state.services for at, port in service.node_ports]
         return dict(sorted((*own, *others), reverse=True))
 
     def entered(self, at: int, host_port: HostPort, client: str = "") -> Goal | None:
         """Returns where a client at this port wants to go; None when the port leads there no more, or not for this address."""
         if self.host_ports.get(at) != host_port:
             return None
-        service = next(one for one in self.state.services if _called(one) == host_port.service)
-        goal = Goal(service, "", ConnectionSource(client=client), self._of(service.namespace), is_inside=False)
+        service = next(other for other in self.state.services if _called(other) == host_port.service)
+        goal = Goal(service, "", ConnectionSource(client=client), self._policies_in(service.namespace), is_inside=False)
         return None if goal.is_barred(host_port.port) else goal
 
     def visited(self, host_port: HostPort) -> Goal | None:
         """Returns where a site leads; None if that is gone, or not open to all: clients' addresses are unknown here."""
-        service = next((one for one in self.state.services if _called(one) == host_port.service), None)
+        service = next((other for other in self.state.services if _called(other) == host_port.service), None)
         if service is None or not service.hears("TCP", host_port.port):
             return None
-        goal = Goal(service, "", ConnectionSource(client=SOMEWHERE), self._of(service.namespace), is_inside=False)
+        goal = Goal(service, "", ConnectionSource(client=SOMEWHERE), self._policies_in(service.namespace), is_inside=False)
         return None if goal.is_barred(host_port.port) else goal
 
     def here(self, key: ReplicaKey, port: int, protocol: Protocol, source: ConnectionSource) -> str:
@@ -229,41 +253,47 @@ class Lookups:
 
         A client from outside gets to the ports that the replica lists, in every namespace.
         """
-        one = self._served.get(key.text)
-        return self._open_to(one, port, protocol, source) if one is not None else ""
+        instance = self._served.get(key.text)
+        return self._address_if_open(instance, port, protocol, source) if instance is not None else ""
 
     def addressed(self, asked: AddressOpen, peer: PeerId) -> str:
         """Returns the address that ``peer`` asks for, if a Pod of that namespace has it and both ends' policies allow it."""
-        one, source = self.asker(str(IPv4Address(asked.address))), ConnectionSource(asked.workload)
-        if one is None or namespace_id(one.namespace) != asked.namespace:
+        instance, source = self.asker(str(IPv4Address(asked.address))), ConnectionSource(asked.workload)
+        if instance is None or namespace_id(instance.namespace) != asked.namespace:
             return ""
-        may_leave = passes(self._of(one.namespace).leaving(asked.workload), one.workload, asked.protocol, asked.port)
-        is_allowed = may_leave and self._may_enter(one, asked.port, asked.protocol, source, peer)
-        return self._open_to(one, asked.port, asked.protocol, source) if is_allowed else ""
+        may_leave = passes(
+            self._policies_in(instance.namespace).leaving(asked.workload), instance.workload, asked.protocol, asked.port
+        )
+        is_allowed = may_leave and self._may_enter(instance, asked.port, asked.protocol, source, peer)
+        return self._address_if_open(instance, asked.port, asked.protocol, source) if is_allowed else ""
 
-    def _open_to(self, one: ServedInstance, port: int, protocol: Protocol, source: ConnectionSource) -> str:
-        called = self._hidden_names.get((one.namespace, source.workload), source.workload)
-        if one.reach is not None and not (one.reach.incoming and not source.client and called in one.reach.workloads):
+    def _address_if_open(self, instance: ServedInstance, port: int, protocol: Protocol, source: ConnectionSource) -> str:
+        called = self._hidden_names.get((instance.namespace, source.workload), source.workload)
+        if instance.reach is not None and not (
+            instance.reach.incoming and not source.client and called in instance.reach.workloads
+        ):
             return ""
-        if one.uplink is not None:
+        if instance.uplink is not None:
             return ""
-        is_let_in = one.hears(protocol, port) or (not source.client and one.namespace in self._open)
-        return one.address if is_let_in else ""
+        is_let_in = instance.hears(protocol, port) or (not source.client and instance.namespace in self._open)
+        return instance.address if is_let_in else ""
 
     def admits(self, key: ReplicaKey, port: int, protocol: Protocol, source: ConnectionSource, peer: PeerId) -> bool:
         """True if NetworkPolicies let in ``source``, which is on another node.
 
-        That node says who the source is, and is believed as far as a home node says the same: clients from outside come in at
-        home nodes alone.
+        That node says who the source is, and this node believes it as far as a home node says the same: clients from outside come
+        in at home nodes alone.
         """
-        one = self._served.get(key.text)
-        return one is not None and self._may_enter(one, port, protocol, source, peer)
+        instance = self._served.get(key.text)
+        return instance is not None and self._may_enter(instance, port, protocol, source, peer)
 
-    def _may_enter(self, one: ServedInstance, port: int, protocol: Protocol, source: ConnectionSource, peer: PeerId) -> bool:
-        policies = self._of(one.namespace)
-        if (rules := policies.entering(one.workload)) is None:
+    def _may_enter(self, instance: ServedInstance, port: int, protocol: Protocol, source: ConnectionSource, peer: PeerId) -> bool:
+        policies = self._policies_in(instance.namespace)
+        if (rules := policies.entering(instance.workload)) is None:
             return True
-        is_confirmed = peer in self.homes(namespace_id(one.namespace)) if source.client else policies.runs(peer, source.workload)
+        is_confirmed = (
+            peer in self.homes(namespace_id(instance.namespace)) if source.client else policies.runs(peer, source.workload)
+        )
         return is_confirmed and passes(rules, source.end, protocol, port)
 
     def homes(self, namespace: NamespaceId) -> Sequence[PeerId]:
@@ -287,7 +317,7 @@ def _called(service: Service) -> str:
 
 
 def _goals(state: CarrierState) -> Iterator[tuple[str, Goal]]:
-    services = {_called(one): one for one in state.services}
+    services = {_called(service): service for service in state.services}
     for called, address in state.addresses.items():
         namespace, name, *replica = called.split("/")
         if (service := services.get(f"{namespace}/{name}")) is not None:

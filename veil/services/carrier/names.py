@@ -1,11 +1,11 @@
 """Decides the answer to an Instance's DNS query.
 
-Who asks is known by its address, and so is its namespace. To it alone that namespace's names exist: ``db``, ``db.team-a`` and
-``db.team-a.veil.internal`` for a workload, ``db-0.db.team-a`` or ``0.db.team-a`` for one of its replicas, ``db-1-0`` for an
-Instance here. ``_http._tcp.db`` has the number of the port that is called so. Manifests that were written for Kubernetes end
-names in ``svc.cluster.local``. Whatever else is asked goes on to the machine's own resolver, as
-far as NetworkPolicies let the Instance ask at all. What comes back from there with inside addresses is the company's, and is
-shown to Instances of its own namespaces alone.
+The asker's address identifies the Instance and its namespace. A namespace's names exist only for its own Instances: ``db``,
+``db.team-a`` and ``db.team-a.veil.internal`` for a workload, ``db-0.db.team-a`` or ``0.db.team-a`` for one of its replicas,
+``db-1-0`` for an Instance here. ``_http._tcp.db`` has the number of the port with that name. Manifests that were written for
+Kubernetes end names in ``svc.cluster.local``. All other queries go on to the machine's own resolver, as far as NetworkPolicies
+let the Instance ask at all. Answers from there with inside addresses are private to the operator's company, so only Instances of
+the operator's own namespaces get them.
 
 Source: RFC 1035; RFC 2782 for ports; RFC 2308 for names that exist and have nothing of a type. ICANN keeps ``internal`` free for
 private use.
@@ -45,7 +45,7 @@ TTL_S = 30
 _PROTOCOLS: dict[str, Protocol] = {"_tcp": "TCP", "_udp": "UDP"}
 
 PortCalled = tuple[str, Protocol, int]
-"""What a port is called, and its number."""
+"""Holds a port's name, protocol and number."""
 
 
 class Names:
@@ -64,10 +64,10 @@ class Names:
         confined: Collection[str] = (),
         pods: PodDns | None = None,
     ) -> None:
-        """``unheard`` are namespaces of which no home node has said yet what there is.
+        """``unheard`` are the namespaces whose services no home node has reported yet.
 
-        ``ports`` are the named ports of services. An Instance at one of the addresses ``confined`` is told of its own namespace
-        alone.
+        ``ports`` are the named ports of services. An Instance at one of the addresses ``confined`` gets answers only about its
+        own namespace.
         """
         self._ports = ports or {}
         self._pods = pods or PodDns()
@@ -75,14 +75,14 @@ class Names:
         self._confined = confined
         self._services = services or {}
         self._unheard = unheard
-        self._by_address = {one.address: one for one in served}
+        self._by_address = {instance.address: instance for instance in served}
         self._addresses: dict[tuple[str, str], list[str]] = {}
-        for one in self._by_address.values():
-            for name in one.names:
-                self._addresses.setdefault((one.namespace, name), []).append(one.address)
+        for instance in self._by_address.values():
+            for name in instance.names:
+                self._addresses.setdefault((instance.namespace, name), []).append(instance.address)
 
     def answer(self, question: Message, address: str) -> Message | None:
-        """Returns what the Instance at ``address`` is told; None when others have to be asked."""
+        """Returns the answer for the Instance at ``address``; None if the machine's resolvers have to be asked."""
         asker = self._by_address.get(address)
         if asker is None or len(question.question) != 1:
             return reply_with(question, dns.rcode.REFUSED)
@@ -94,12 +94,12 @@ class Names:
             return reply
         if (kind == dns.rdatatype.SRV or without_port(name) != name) and (records := self._ports_at(name, asker)):
             return self._with_ports(question, records if kind in (dns.rdatatype.SRV, dns.rdatatype.ANY) else [], asker)
-        found = self._find(name, asker)
-        if found:
+        addresses = self._find(name, asker)
+        if addresses:
             reply = reply_with(question, dns.rcode.NOERROR)
             reply.flags |= dns.flags.AA
             if kind in (dns.rdatatype.A, dns.rdatatype.ANY):
-                reply.answer.append(dns.rrset.from_text(name, TTL_S, "IN", "A", *found))
+                reply.answer.append(dns.rrset.from_text(name, TTL_S, "IN", "A", *addresses))
             return reply
         if _is_in_zone(name) or (not asker.own and _is_hidden_reverse(name)):
             return reply_with(question, dns.rcode.NXDOMAIN)
@@ -115,9 +115,10 @@ class Names:
         return named and not self._find(name, asker)
 
     def shown(self, question: Message, answer: Message, address: str) -> Message:
-        """Returns what the Instance at ``address`` sees of what others have answered.
+        """Returns what the Instance at ``address`` gets of an answer from the machine's resolvers.
 
-        Strangers get the records that they asked for and no others, and none of a name that leads to an inside address.
+        Other operators' Instances get the records that they asked for and no others, and none of a name that leads to an inside
+        address.
         """
         asker = self._by_address.get(address)
         if asker is not None and asker.own:
@@ -128,7 +129,7 @@ class Names:
         return answer
 
     def _ports_at(self, name: dns.name.Name, asker: ServedInstance) -> list[tuple[int, dns.name.Name]]:
-        """Returns the ports that ``_port._protocol.service`` or a service's own name means, each with who has it."""
+        """Returns the ports that ``_port._protocol.service`` or a service's own name means, each with its host's name."""
         called = name_parts(without_port(name), asker.namespace)
         ports = list(self._ports.get("/".join(called), ()))
         if is_named := without_port(name) != name:
@@ -147,9 +148,9 @@ class Names:
         reply.flags |= dns.flags.AA
         name = question.question[0].name
         if records:
-            found = [SRV(dns.rdataclass.IN, dns.rdatatype.SRV, 0, 0, port, at) for port, at in records]  # type: ignore[no-untyped-call]
-            reply.answer.append(dns.rrset.from_rdata_list(name, TTL_S, found))
-        for host in sorted({at for _, at in records}):
+            srv_records = [SRV(dns.rdataclass.IN, dns.rdatatype.SRV, 0, 0, port, target) for port, target in records]  # type: ignore[no-untyped-call]
+            reply.answer.append(dns.rrset.from_rdata_list(name, TTL_S, srv_records))
+        for host in sorted({target for _, target in records}):
             if addresses := self._find(host, asker):
                 reply.additional.append(dns.rrset.from_text(host, TTL_S, "IN", "A", *addresses))
         return reply
@@ -159,8 +160,8 @@ class Names:
         numbered = [address] if (address := self._services.get("/".join(called))) is not None else []
         match called:
             case [namespace, service]:
-                each = [pod.address for pod in self._pods.behind(service, asker)]
-                return each or numbered or self._addresses.get((namespace, service), [])
+                pod_addresses = [pod.address for pod in self._pods.behind(service, asker)]
+                return pod_addresses or numbered or self._addresses.get((namespace, service), [])
             case [namespace, service, host]:
                 if PodNames(host, service, namespace).in_full in asker.names:  # programs listen only at their own address
                     return [asker.address]
@@ -185,14 +186,14 @@ def _reversed(name: dns.name.Name) -> str:
 
 
 def without_port(name: dns.name.Name) -> dns.name.Name:
-    """The service's, for one that begins with ``_port._protocol``."""
-    asked = [label.lower() for label in name.labels[:2]]
-    is_port = len(asked) == 2 and asked[0].startswith(b"_") and asked[1].decode("ascii", "replace") in _PROTOCOLS
+    """Returns the name without a leading ``_port._protocol``, which leaves the service's name."""
+    labels = [label.lower() for label in name.labels[:2]]
+    is_port = len(labels) == 2 and labels[0].startswith(b"_") and labels[1].decode("ascii", "replace") in _PROTOCOLS
     return dns.name.Name(name.labels[2:]) if is_port else name
 
 
 def name_parts(name: dns.name.Name, namespace: str) -> list[str]:
-    """The namespace, the service and perhaps the replica that ``name`` means there; empty for what is none of its names."""
+    """Returns the namespace, service and perhaps replica that ``name`` means in ``namespace``; empty if it is no name there."""
     zone = next(zone for zone in (INSIDE, KUBERNETES, SHORT, dns.name.root) if name.is_subdomain(zone))
     labels = [label.decode("ascii", "replace").lower() for label in name.relativize(zone).labels]
     if labels[1:] and labels[-1] == namespace:
@@ -224,13 +225,14 @@ def reply_with(question: Message, code: dns.rcode.Rcode) -> Message:
 
 
 def addresses_in(answer: Message) -> Iterator[str]:
-    """Yields the addresses to which an answer leads: its own, those of the hosts that it names, and hints of where a service is
-    (RFC 9460).
+    """Yields the addresses to which an answer leads.
+
+    These are its own, those of the hosts that it names, and hints of where a service is (RFC 9460).
     """
-    found = [record for records in (*answer.answer, *answer.authority) for record in records]
+    relevant = [record for records in (*answer.answer, *answer.authority) for record in records]
     hosts = {getattr(record, "target", getattr(record, "exchange", None)) for records in answer.answer for record in records}
-    found += [record for records in answer.additional if records.name in hosts for record in records]
-    for record in found:
+    relevant += [record for records in answer.additional if records.name in hosts for record in records]
+    for record in relevant:
         if record.rdtype in (dns.rdatatype.A, dns.rdatatype.AAAA):
             yield record.address
         for hint in (ParamKey.IPV4HINT, ParamKey.IPV6HINT):
@@ -239,9 +241,9 @@ def addresses_in(answer: Message) -> Iterator[str]:
 
 
 def _is_hidden(address: str) -> bool:
-    """True if it is inside, and no public address of this machine: there an Instance reaches its namespace's published ports."""
-    found, machine = ip_address(address), this_machine()
-    return is_private(found) if found in machine.addresses else is_inside(found, machine)
+    """True for an inside address, unless it is a public one of this machine: there an Instance reaches published ports."""
+    parsed, machine = ip_address(address), this_machine()
+    return is_private(parsed) if parsed in machine.addresses else is_inside(parsed, machine)
 
 
 def _is_hidden_reverse(name: dns.name.Name) -> bool:

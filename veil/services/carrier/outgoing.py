@@ -1,7 +1,7 @@
 """Carries connections of this node's Instances to a ready replica of a service, or to a Pod's address, on any node.
 
-Who listens for them sees where a program wanted to go, because the firewall only sends them by here. A replica that does not
-answer comes last for a while, and the next one is tried: the program notices nothing but the time.
+The firewall only redirects these connections here, so the carrier can see where a program wanted to go. A replica that does not
+answer comes last for a while, and the next one is tried: the program notices nothing but the delay.
 """
 
 import asyncio
@@ -37,7 +37,7 @@ CONNECTIONS_MAX = 4096
 """How many connections one namespace may have open on this node at a time."""
 
 _SO_ORIGINAL_DST = 80
-"""linux/netfilter_ipv4.h; gives a sockaddr_in."""
+"""This socket option returns a sockaddr_in (linux/netfilter_ipv4.h)."""
 
 
 class Outgoing:
@@ -79,16 +79,16 @@ class Outgoing:
 
     async def _begin(self, program: Stream, goal: Callable[[], Goal | AddressGoal | None], port: int) -> None:
         """Carries a connection within the limit of its namespace; a refused one is reset without a reason."""
-        meant = goal()
-        if meant is None or self._open[meant.namespace] >= CONNECTIONS_MAX:
+        first_goal = goal()
+        if first_goal is None or self._open[first_goal.namespace] >= CONNECTIONS_MAX:
             program.abort()
             return
-        self._open[meant.namespace] += 1
+        self._open[first_goal.namespace] += 1
         try:
             await self._carry(program, goal, port)
         finally:
             program.abort()  # nothing is left of it by now, unless something broke
-            self._open[meant.namespace] -= 1
+            self._open[first_goal.namespace] -= 1
 
     async def _carry(self, program: Stream, find: Callable[[], Goal | AddressGoal | None], port: int) -> None:
         """Carries a connection to a replica; where none answers, to the first that does within HOLD_S.
@@ -105,7 +105,7 @@ class Outgoing:
             await asyncio.sleep(AGAIN_S)
 
     async def _carry_to(self, target: Target, program: Stream, goal: Goal | AddressGoal) -> bool:
-        """Carries a connection to one replica until it has ended. False when there was none."""
+        """Carries a connection to one replica until it has ended. False if it could not connect."""
         lookups = self._lookups()
         try:
             if isinstance(target, ReplicaPort) and target.peer == self._identity.peer_id:
@@ -119,7 +119,7 @@ class Outgoing:
                 raise ConnectionError("the connection ended before any data arrived")
         except (*Failed, TimeoutError, VeilError) as error:
             now_s = time.monotonic()
-            self._avoided = {one: until_s for one, until_s in self._avoided.items() if until_s > now_s}
+            self._avoided = {avoided: until_s for avoided, until_s in self._avoided.items() if until_s > now_s}
             self._avoided[target] = now_s + AVOIDED_S
             log.info("%s, %s: %s", goal.called, target.called, error)
             return False
@@ -130,8 +130,8 @@ class Outgoing:
         space = lookups.space(target.namespace_id)
         if space is None or not space.ticket:
             raise ConnectionError("no home node has issued a ticket yet")
-        asked = _request(target, source, protocol, decode(space.ticket, Signed))
-        signed = encode(sign(self._identity, ClusterId(lookups.state.cluster), asked))
+        request = _request(target, source, protocol, decode(space.ticket, Signed))
+        signed = encode(sign(self._identity, ClusterId(lookups.state.cluster), request))
         return await self._connections.open(target.peer, signed, target.namespace_id)
 
 
@@ -168,13 +168,13 @@ def in_order(
     is_away: Callable[[PeerId], bool] = lambda peer: False,
 ) -> list[Target]:
     """Returns the targets shuffled, but those last that have just failed, and after them those on a silent machine."""
-    listed = list(targets)
-    random.shuffle(listed)
-    return sorted(listed, key=lambda one: (is_away(one.peer), avoided.get(one, 0.0) > now_s))
+    shuffled = list(targets)
+    random.shuffle(shuffled)
+    return sorted(shuffled, key=lambda target: (is_away(target.peer), avoided.get(target, 0.0) > now_s))
 
 
 def meant(connection: socket.socket) -> tuple[str, int]:
-    """Returns where the program connected to, before the firewall sent it here; nowhere for one that came by itself."""
+    """Returns where the program connected to before the firewall redirected it; ``("", 0)`` if the kernel does not know."""
     try:
         packed = connection.getsockopt(socket.SOL_IP, _SO_ORIGINAL_DST, 16)
     except OSError:

@@ -1,8 +1,8 @@
 """The process that serves one node's Instances: ``python -m veil.services.carrier.process STATE KEY ADDRESS LISTEN``.
 
-It lives while the node does, and without it while there is anybody to serve. So a node that is away, or is replaced by a newer
-one, takes nobody's names and connections along. When the node's directory is gone, it ends as well. One of another version takes
-its ports, and then it ends with its last connection.
+It runs as long as the node does, and longer while there are Instances to serve. So names and connections keep working while the
+node is down or is being upgraded. It also ends when the node's directory is gone. If a process of another version takes its
+ports, it ends with its last connection.
 """
 
 import asyncio
@@ -49,13 +49,13 @@ log = logging.getLogger(__name__)
 
 LOOK_S = 1.0
 ALONE_S = 86400.0
-"""How long other nodes are let in beside a node that is away. Home nodes name no replica of such a node after some seconds."""
+"""How long the carrier admits other nodes while its own is down. Home nodes stop naming that node's replicas after seconds."""
 
 
 class CurrentLookups:
     """Returns, when called, what the state file says now; what it said last when it cannot be read.
 
-    Beside a node that has been away for ALONE_S nobody counts as a member: some may have been removed from the registry since.
+    Once the node has been down for ALONE_S, no peer counts as a member: some may have been removed from the registry since.
     """
 
     def __init__(self, file: StateFile, now: Callable[[], float] = time.monotonic) -> None:
@@ -75,7 +75,7 @@ class CurrentLookups:
         return self._lookups
 
     def sync(self) -> None:
-        """See whether the node still runs. Level-triggered."""
+        """Checks whether the node still runs. Level-triggered."""
         if ProcessId(*self._state.node).alive():
             self._node_seen_s = self._now()
         if self._is_alone != (is_alone := self._now() - self._node_seen_s > ALONE_S):
@@ -139,17 +139,17 @@ async def serve(path: Path, key: Path, address: str, listen: str) -> None:
 
 
 def _outside(listen: str, remembered: Path) -> socket.socket:
-    """Binds the port for other nodes; where any will do, the one of the last time, which they know. Raises OSError."""
+    """Binds the port for other nodes. If any port will do, it prefers the last one, which they know. Raises OSError."""
     host, _, port = listen.rpartition(":")
-    last = remembered.read_text() if port == "0" and remembered.exists() else port
+    preferred = remembered.read_text() if port == "0" and remembered.exists() else port
     try:
-        made = bound(host, int(last), socket.SOCK_STREAM)
+        listener = bound(host, int(preferred), socket.SOCK_STREAM)
     except OSError:
-        if last == port:
+        if preferred == port:
             raise
-        made = bound(host, 0, socket.SOCK_STREAM)
-    remembered.write_text(str(made.getsockname()[1]))
-    return made
+        listener = bound(host, 0, socket.SOCK_STREAM)
+    remembered.write_text(str(listener.getsockname()[1]))
+    return listener
 
 
 def _replace(directory: Path) -> None:

@@ -33,16 +33,16 @@ UPSTREAM_S = 2.0
 """How long each of the machine's resolvers may take; clients ask again after 5 s."""
 
 FIRST_S = 4.0
-"""How long an Instance waits for the first word of what is in its namespace; clients give up after 5 s."""
+"""How long an Instance waits until the names of its namespace are known; clients give up after 5 s."""
 
 _POLL_S = 0.1
 
 _ASK_THE_NEXT = {dns.rcode.SERVFAIL, dns.rcode.NOTIMP, dns.rcode.REFUSED}
-"""Answers after which programs ask the next server. One in a private network refuses other zones."""
+"""After these answers programs ask the next server. A server in a private network refuses other zones."""
 
 IDLE_S = 10.0
 PLAIN_MAX_BYTES = 512
-"""How large an answer over UDP may be for a client that does not say what it takes."""
+"""How large an answer over UDP may be for a client that does not state its limit."""
 
 _IP_FREEBIND = 15
 """linux/in.h."""
@@ -57,7 +57,7 @@ def machines_resolvers(path: Path = MACHINE) -> list[str]:
 
 
 def bound(address: str, port: int, kind: socket.SocketKind) -> socket.socket:
-    """Returns a socket at ``address``, also while nothing has that yet: it is the node's end of each link.
+    """Returns a socket bound to ``address``, even if no interface has that address yet: it is the node's end of each link.
 
     ``[::]`` takes IPv4 as well.
 
@@ -65,22 +65,22 @@ def bound(address: str, port: int, kind: socket.SocketKind) -> socket.socket:
     """
     family = socket.AF_INET6 if address.startswith("[") else socket.AF_INET
     protocol = socket.IPPROTO_TCP if kind is socket.SOCK_STREAM else 0  # asyncio sends small messages at once only if it is named
-    made = socket.socket(family, kind, protocol)
+    sock = socket.socket(family, kind, protocol)
     try:
-        made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
         if family is socket.AF_INET6:
-            made.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
+            sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
         else:
-            made.setsockopt(socket.IPPROTO_IP, _IP_FREEBIND, 1)
-        made.bind((address.strip("[]"), port))
+            sock.setsockopt(socket.IPPROTO_IP, _IP_FREEBIND, 1)
+        sock.bind((address.strip("[]"), port))
     except OSError:
-        made.close()
+        sock.close()
         raise
-    return made
+    return sock
 
 
 class NameResolver:
-    """Answers Instances' questions for names. ``names`` returns what is known now, ``resolvers`` whom to ask besides."""
+    """Answers Instances' questions for names. ``names`` returns what is known now, ``resolvers`` the servers for other names."""
 
     def __init__(self, names: Callable[[], Names], resolvers: Callable[[], Sequence[str]] = machines_resolvers) -> None:
         self._names = names
@@ -92,7 +92,7 @@ class NameResolver:
     async def listening(self, address: str, port: int) -> AsyncIterator[None]:
         """Listens for questions by UDP and TCP.
 
-        A process that goes on with its work here is replaced by one that listens at the same port.
+        A newer process can replace this one by listening at the same port.
         """
         loop = asyncio.get_running_loop()
         datagrams, connections = (bound(address, port, kind) for kind in (socket.SOCK_DGRAM, socket.SOCK_STREAM))
@@ -109,7 +109,7 @@ class NameResolver:
             transport.close()
 
     def begin(self, data: bytes, client: tuple[str, int], transport: asyncio.DatagramTransport) -> None:
-        """Answer a datagram. One too many is dropped, as the network may drop any."""
+        """Starts to answer a datagram. Beyond OPEN_MAX it drops the datagram, as the network may drop any."""
         if self._open[client[0]] < OPEN_MAX:
             self._tasks.start(self._datagram(data, client, transport))
 
@@ -117,8 +117,8 @@ class NameResolver:
         answer = await self._answer(data, client[0])
         if answer is not None:
             question, reply = answer
-            most = max(PLAIN_MAX_BYTES, question.payload)
-            transport.sendto(reply.to_wire(max_size=most, prefer_truncation=True), client)
+            max_bytes = max(PLAIN_MAX_BYTES, question.payload)
+            transport.sendto(reply.to_wire(max_size=max_bytes, prefer_truncation=True), client)
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         address = writer.get_extra_info("peername")[0]
@@ -137,7 +137,7 @@ class NameResolver:
 
     @contextlib.contextmanager
     def _counted(self, address: str) -> Iterator[None]:
-        """A question, or a connection for some."""
+        """Counts one open question or connection of ``address`` while the block runs."""
         self._open[address] += 1
         try:
             yield
@@ -147,7 +147,7 @@ class NameResolver:
                 del self._open[address]
 
     async def _answer(self, data: bytes, address: str) -> tuple[Message, Message] | None:
-        """The question and its answer; None for what is no question."""
+        """Returns the question and its answer; None if ``data`` is no valid question."""
         with self._counted(address):
             try:
                 question = dns.message.from_wire(data)
@@ -161,7 +161,10 @@ class NameResolver:
                 return None
 
     async def _ready(self, question: Message, address: str) -> Names:
-        """Programs look for each other as soon as they start, and many give up when a name does not exist."""
+        """Returns the names, after waiting up to FIRST_S for one that may still come.
+
+        Programs look for each other as soon as they start, and many give up when a name does not exist.
+        """
         names, until_s = self._names(), time.monotonic() + FIRST_S
         while names.may_come(question, address) and time.monotonic() < until_s:
             await asyncio.sleep(_POLL_S)
@@ -171,14 +174,14 @@ class NameResolver:
     async def _elsewhere(self, question: Message) -> Message:
         """Returns the first real answer of the machine's resolvers, else the last refusal.
 
-        Each question has a new id, so that the Instance's does not give it away.
+        Each forwarded question gets a new id, so that the Instance does not know it.
         """
         refused = failed(question)
         for server in self._resolvers():
-            asked = dns.message.from_wire(question.to_wire())
-            asked.id = dns.message.Message().id
+            forwarded = dns.message.from_wire(question.to_wire())
+            forwarded.id = dns.message.Message().id
             with contextlib.suppress(OSError, dns.exception.DNSException, ValueError):
-                answer = await ask_resolver(asked, server, timeout_s=UPSTREAM_S)
+                answer = await ask_resolver(forwarded, server, timeout_s=UPSTREAM_S)
                 answer.id = question.id
                 if answer.rcode() not in _ASK_THE_NEXT:
                     return answer
