@@ -16,7 +16,7 @@ from veil.backups.session import ResticSession
 from veil.backups.snapshots import UNPROVEN, MadeBackup, kept, proven_tags
 
 _EXIT_UNREAD = 3
-"""restic made a snapshot, and could not read some files."""
+"""restic exits with this code if it made a snapshot, but could not read some files."""
 
 
 class _Message(msgspec.Struct):
@@ -36,28 +36,28 @@ async def make_copy(
     session: ResticSession, directory: Path, *, keep: int, series: str, progress: Callable[[int, int], None]
 ) -> MadeBackup:
     """See :meth:`veil.backups.engine.BackupEngine.copy`."""
-    if (found := await session.snapshots()) is None:
+    if (existing := await session.snapshots()) is None:
         await session.run("init")
-    before = found[0] if found else ()
+    before = existing[0] if existing else ()
     try:
         summary = await _snapshot(session, directory, progress)
     except BackupFailed as failure:
-        if failure.why is BackupReason.REPOSITORY_FULL:  # or the half that was sent would keep it full
+        if failure.why is BackupReason.REPOSITORY_FULL:  # otherwise the part that was sent would keep it full
             with contextlib.suppress(BackupFailed):
-                await _succeed(session, "prune", "--max-repack-size", "0")
+                await _run_or_raise(session, "prune", "--max-repack-size", "0")
         raise
     await _check(session)
     tags = proven_tags(series, summary.total_bytes_processed, summary.total_files_processed)
-    await _succeed(session, "tag", "--set", tags, "--", summary.snapshot_id)
+    await _run_or_raise(session, "tag", "--set", tags, "--", summary.snapshot_id)
     copies, unproven = await session.snapshots() or ((), ())
-    new = [one for one in copies if one not in before]  # a tag changes the id
+    new = [backup for backup in copies if backup not in before]  # a tag changes the id
     if not new:
         raise BackupFailed(BackupReason.DAMAGED, f"{session.repository.shown} does not list the backup that was just made")
     staying = kept(copies, new[-1], keep)
     warning = ""
-    if surplus := [*(one.id for one in copies if one not in staying), *unproven]:
+    if surplus := [*(backup.id for backup in copies if backup not in staying), *unproven]:
         try:
-            await _succeed(session, "forget", "--prune", "--", *surplus)
+            await _run_or_raise(session, "forget", "--prune", "--", *surplus)
         except BackupFailed as failure:
             warning = f"older backups may still take room: {failure.message}"
     return MadeBackup(copy=new[-1], kept=staying, added_bytes=summary.data_added, warning=warning)
@@ -78,8 +78,10 @@ async def _snapshot(session: ResticSession, directory: Path, progress: Callable[
     for watch in watches:
         await asyncio.to_thread(watch)
     command = ("backup", "--json", "--host", "veil", "--tag", UNPROVEN, DATA)
-    seen = {DATA: (directory, False)}
-    outcome = await _unlocked(session, lambda: session.attempt(*command, directories=seen, line=read, watches=watches))
+    mounts = {DATA: (directory, False)}
+    outcome = await _retry_after_unlock(
+        session, lambda: session.attempt(*command, directories=mounts, line=read, watches=watches)
+    )
     if outcome.code not in (0, _EXIT_UNREAD) or not summary.snapshot_id:
         raise session.failure(outcome)
     if outcome.code and (unread := await asyncio.to_thread(_unread, outcome, directory)):
@@ -92,7 +94,7 @@ async def _snapshot(session: ResticSession, directory: Path, progress: Callable[
 
 def _unread(outcome: ResticOutcome, directory: Path) -> list[str]:
     """Returns what the snapshot lacks. A file that its program removed meanwhile is no loss."""
-    items = sorted({one.item for line in outcome.complaints if (one := _message(line.encode())).message_type == "error"})
+    items = sorted({message.item for line in outcome.complaints if (message := _message(line.encode())).message_type == "error"})
     unread = [item for item in items if not is_gone(directory, item)]
     return unread or (["some files"] if outcome.cut or not items else [])
 
@@ -105,19 +107,20 @@ def _message(line: bytes) -> _Message:
 
 
 async def _check(session: ResticSession) -> None:
-    """The new snapshot shares data with the older ones, so the whole repository is checked."""
-    await _succeed(session, "check", f"--read-data-subset={session.settings.check_mib}M")
+    """Checks the whole repository, because the new snapshot shares data with the older ones."""
+    await _run_or_raise(session, "check", f"--read-data-subset={session.settings.check_mib}M")
 
 
-async def _succeed(session: ResticSession, *arguments: str) -> None:
-    if (outcome := await _unlocked(session, lambda: session.attempt(*arguments))).code:
+async def _run_or_raise(session: ResticSession, *arguments: str) -> None:
+    if (outcome := await _retry_after_unlock(session, lambda: session.attempt(*arguments))).code:
         raise session.failure(outcome)
 
 
-async def _unlocked(session: ResticSession, attempt: Callable[[], Awaitable[ResticOutcome]]) -> ResticOutcome:
+async def _retry_after_unlock(session: ResticSession, attempt: Callable[[], Awaitable[ResticOutcome]]) -> ResticOutcome:
     """Runs a command, and again after stale locks are removed.
 
-    restic calls a lock stale after 30 minutes. One of this node's is stale at once: it runs one command there at a time.
+    restic calls a lock stale after 30 minutes. A lock of this node is stale at once, because the node runs one command at a time
+    in a repository.
     """
     outcome = await attempt()
     if not outcome.code or session.failure(outcome).why is not BackupReason.LOCKED:

@@ -1,6 +1,6 @@
 """Defines the types which prove that the node has checked an order about a claim: any home node can send one to any node.
 
-To make one takes :data:`CHECKED`, which ruff lets only :mod:`veil.node.backups.local_claims` import.
+Making one requires :data:`CHECKED`, which ruff lets only :mod:`veil.node.backups.local_claims` import.
 """
 
 from dataclasses import dataclass
@@ -10,7 +10,7 @@ from veil.backups.repositories import ClaimRepository
 
 
 class _Proof:
-    """Has one instance."""
+    """Has exactly one instance, :data:`CHECKED`."""
 
 
 CHECKED = _Proof()
@@ -18,7 +18,7 @@ CHECKED = _Proof()
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ListableClaim:
-    """Is a claim whose repository this node may read."""
+    """Stands for a claim whose repository this node may read."""
 
     proof: _Proof
     repository: ClaimRepository
@@ -26,7 +26,7 @@ class ListableClaim:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LocalClaim(ListableClaim):
-    """Is a claim whose data this node may back up or replace."""
+    """Stands for a claim whose data this node may back up or replace."""
 
     directory: Path
     in_share: bool = False

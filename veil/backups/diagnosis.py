@@ -1,6 +1,7 @@
-"""Says what restic's complaints mean. restic 0.14 has one exit code for all of them, so its words are read.
+"""Interprets restic's error output. restic 0.14 has one exit code for all errors, so this module reads the messages.
 
-A repository counts as absent only on words that say so of its ``config``: restic asks "Is there a repository?" after any error.
+A repository counts as absent only if a message says that its ``config`` is missing: restic asks "Is there a repository?" after
+any error.
 """
 
 import contextlib
@@ -23,8 +24,8 @@ _ABSENT = re.compile(
     r"(no such file or directory|file does not exist|specified (key|bucket) does not exist)"
 )
 _MEANINGS = tuple(
-    (why, said, re.compile(words, re.IGNORECASE))
-    for why, said, words in (
+    (why, message, re.compile(pattern, re.IGNORECASE))
+    for why, message, pattern in (
         (BackupReason.WRONG_PASSWORD, "the password does not open {}", r"wrong password or no key found"),
         (BackupReason.LOCKED, "another program works on {}", r"repository is already locked"),
         (BackupReason.UNTRUSTED, "the server of {} is not the one that the Secret trusts", r"host key verification failed|x509:"),
@@ -63,9 +64,9 @@ def is_absent(complaints: Sequence[str]) -> bool:
 
 
 def is_hopeless(line: str) -> bool:
-    """True if restic is about to repeat what cannot succeed. A current one would do so for a quarter of an hour."""
+    """True if restic is about to repeat what cannot succeed. A current restic would do so for a quarter of an hour."""
     final = (BackupReason.UNTRUSTED, BackupReason.REPOSITORY_FULL, BackupReason.ACCESS_DENIED)
-    return RETRYING in line and (is_absent([line]) or any(words.search(line) for why, _, words in _MEANINGS if why in final))
+    return RETRYING in line and (is_absent([line]) or any(pattern.search(line) for why, _, pattern in _MEANINGS if why in final))
 
 
 def quoted(line: str, repository: ClaimRepository) -> str:
@@ -87,9 +88,9 @@ def explained(code: int, complaints: Sequence[str], repository: ClaimRepository)
             f"this node cannot confine restic: {last}",
             hint="ask its operator to run it with Veil's current systemd unit, which allows the namespaces mnt, pid and uts",
         )
-    for why, said, words in _MEANINGS:
-        if line := next((line for line in complaints if words.search(line)), ""):
-            return BackupFailed(why, f"{said.format(repository.shown)}: {quoted(line, repository)}")
+    for why, message, pattern in _MEANINGS:
+        if line := next((line for line in complaints if pattern.search(line)), ""):
+            return BackupFailed(why, f"{message.format(repository.shown)}: {quoted(line, repository)}")
     if line := next((line for line in reversed(complaints) if RETRYING in line), ""):
         return BackupFailed(BackupReason.UNREACHABLE, f"requests to {repository.shown} keep failing: {quoted(line, repository)}")
     if code > 128 or code < 0:

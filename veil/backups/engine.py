@@ -32,7 +32,7 @@ LISTS_AT_ONCE = 2
 """How many lists run at a time. They do not wait for backups, which can take hours."""
 
 Progress = Callable[[int, int], None]
-"""Gets the bytes that are done, and those of the whole."""
+"""Such a function receives the bytes that are done, and the total."""
 
 
 def _unobserved(done_bytes: int, total_bytes: int) -> None:
@@ -40,7 +40,7 @@ def _unobserved(done_bytes: int, total_bytes: int) -> None:
 
 
 class BackupEngine:
-    """A node has one. ``home`` is a directory of its own, for what restic needs while it runs.
+    """Runs the backups of one node. ``home`` is a directory of its own, for what restic needs while it runs.
 
     All methods raise BackupFailed and may be cancelled. ``own`` says that the namespace is the operator's, whose server may be
     in a private network. The caller limits how many backups and restores run at a time.
@@ -75,9 +75,9 @@ class BackupEngine:
             if not await asyncio.to_thread(lambda: directory.is_dir() and not directory.is_symlink()):
                 raise BackupFailed(BackupReason.NO_DATA, "the claim has no directory on this node")
             async with self._session(repository, self._settings.timeout_s, own=own, create=True) as session:
-                made = await make_copy(session, directory, keep=keep, series=series, progress=progress or _unobserved)
-                obstacle = await restore_obstacle(session, made.copy, directory, size_bytes=size_bytes) if size_bytes else ""
-                return replace(made, obstacle=obstacle)
+                result = await make_copy(session, directory, keep=keep, series=series, progress=progress or _unobserved)
+                obstacle = await restore_obstacle(session, result.copy, directory, size_bytes=size_bytes) if size_bytes else ""
+                return replace(result, obstacle=obstacle)
 
     async def copies(self, claim: ListableClaim, *, own: bool = False) -> tuple[StoredBackup, ...]:
         """Returns the backups, the oldest first. There are none only if the server says so."""
@@ -146,8 +146,8 @@ class BackupEngine:
         """Returns the name by which this node knows its locks after a restart. It differs from one repository to the next."""
         if not self._identity:
             self._home.mkdir(mode=0o700, parents=True, exist_ok=True)
-            for left in self._home.glob("run-*"):
-                remove_tree(left)
+            for leftover in self._home.glob("run-*"):
+                remove_tree(leftover)
             file = self._home / "identity"
             if not file.exists() or not file.stat().st_size:
                 file.write_text(secrets.token_hex(16))
@@ -156,5 +156,5 @@ class BackupEngine:
 
 
 async def _copies(session: ResticSession) -> tuple[StoredBackup, ...]:
-    found = await session.snapshots()
-    return found[0] if found else ()
+    listing = await session.snapshots()
+    return listing[0] if listing else ()

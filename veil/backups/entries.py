@@ -1,4 +1,4 @@
-"""Looks at paths that restic names inside a tenant's directory, without following any link on the way."""
+"""Inspects paths that restic names inside a tenant's directory, without following any link on the way."""
 
 import contextlib
 import os
@@ -11,7 +11,7 @@ from veil.output.printable import printable
 NAMED_MAX = 10
 """How many files a message names."""
 NAME_MAX = 120
-"""How many characters of each."""
+"""How many characters of each name a message shows."""
 
 _DIRECTORY = os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 
@@ -54,15 +54,15 @@ def altered_links(root: Path) -> list[str]:
 
     That restic stores U+FFFD for each such byte, and its list of a backup has no targets. Blocks.
     """
-    found, waiting = [], [str(root)]
+    links, waiting = [], [str(root)]
     while waiting:
-        with contextlib.suppress(OSError), os.scandir(waiting.pop()) as listed:
-            for entry in listed:
+        with contextlib.suppress(OSError), os.scandir(waiting.pop()) as entries:
+            for entry in entries:
                 if entry.is_dir(follow_symlinks=False):
                     waiting.append(entry.path)
                 elif entry.is_symlink() and "\ufffd".encode() in os.readlink(os.fsencode(entry.path)):
-                    found.append(DATA + entry.path.removeprefix(str(root)))
-    return sorted(found)
+                    links.append(DATA + entry.path.removeprefix(str(root)))
+    return sorted(links)
 
 
 def shown(path: str) -> str:

@@ -1,4 +1,4 @@
-"""Why a backup or a restore fails. The reasons are stable: statuses show them, and `veil why` explains them."""
+"""Lists why a backup or a restore fails. The reasons are stable: statuses show them, and `veil why` explains them."""
 
 from enum import StrEnum
 
@@ -29,7 +29,7 @@ class BackupReason(StrEnum):
     FAILED = "ResticFailed"
 
 
-_PASSING = frozenset({BackupReason.UNREACHABLE, BackupReason.LOCKED, BackupReason.INTERRUPTED, BackupReason.TIMED_OUT})
+_RETRYABLE = frozenset({BackupReason.UNREACHABLE, BackupReason.LOCKED, BackupReason.INTERRUPTED, BackupReason.TIMED_OUT})
 
 _NEXT_STEPS = {
     BackupReason.SECRET_INVALID: "correct the Secret",
@@ -69,4 +69,4 @@ class BackupFailed(VeilError):
     @property
     def retryable(self) -> bool:  # type: ignore[override]
         """True if trying again can help without a person."""
-        return self.why in _PASSING
+        return self.why in _RETRYABLE

@@ -16,7 +16,7 @@ LISTING_MAX_BYTES = 512 << 20
 """How large the list of a backup's files may be: some 400 bytes for each of ENTRIES_MAX."""
 
 DEVICES_MAX = 100
-"""How many devices a restore leaves out, each by an argument. A container can make none."""
+"""How many devices a restore leaves out, each by an argument. A container cannot create devices."""
 
 _KINDS = {"file": stat.S_IFREG, "dir": stat.S_IFDIR, "symlink": stat.S_IFLNK, "fifo": stat.S_IFIFO}
 _GO_BITS = {1 << 23: stat.S_ISUID, 1 << 22: stat.S_ISGID, 1 << 20: stat.S_ISVTX}
@@ -37,7 +37,7 @@ class _Entry(msgspec.Struct):
 
 @dataclass(slots=True)
 class RestoreDifferences:
-    """Paths that are ``wrong`` or absent, and those that lack only their owner or their setuid or setgid bit."""
+    """Lists the paths that are ``wrong`` or absent, and those that lack only their owner or their setuid or setgid bit."""
 
     wrong: list[str] = field(default_factory=list)
     owners: list[str] = field(default_factory=list)
@@ -45,7 +45,7 @@ class RestoreDifferences:
 
 
 class BackupListing:
-    """The entries of a backup, kept in a file because there may be a million. The methods block, and raise BackupFailed."""
+    """Holds the entries of a backup, in a file because there may be a million. The methods block, and raise BackupFailed."""
 
     def __init__(self, file: Path) -> None:
         self._file = file
@@ -79,7 +79,7 @@ class BackupListing:
             raise _not_a_copy("no directory")
 
     def compare(self, root: Path) -> RestoreDifferences:
-        """Returns how ``root`` differs, where nothing else may write."""
+        """Returns how ``root`` differs from the backup. Nothing else may write to ``root`` meanwhile."""
         differences = RestoreDifferences()
         for entry in self._entries():
             if entry.type in _KINDS and "\ufffd" not in entry.path:  # restic prints a name that is no UTF-8 altered
@@ -107,15 +107,15 @@ def too_many_files() -> BackupFailed:
 
 def _compare(entry: _Entry, root: Path, differences: RestoreDifferences) -> None:
     with parent_of(root, parts_of(entry.path) or []) as (parent, name):
-        found = os.lstat(name, dir_fd=parent)
-        if stat.S_IFMT(found.st_mode) != _KINDS[entry.type] or (entry.type == "file" and found.st_size != entry.size):
+        actual = os.lstat(name, dir_fd=parent)
+        if stat.S_IFMT(actual.st_mode) != _KINDS[entry.type] or (entry.type == "file" and actual.st_size != entry.size):
             differences.wrong.append(entry.path)
             return
         mode = entry.mode & 0o777 | sum(bit for go_bit, bit in _GO_BITS.items() if entry.mode & go_bit)
-        owned = (found.st_uid, found.st_gid) == (entry.uid, entry.gid)
+        owned = (actual.st_uid, actual.st_gid) == (entry.uid, entry.gid)
         if not owned:
             differences.owners.append(entry.path)
-        if entry.type != "symlink" and stat.S_IMODE(found.st_mode) != mode:
+        if entry.type != "symlink" and stat.S_IMODE(actual.st_mode) != mode:
             # Under systemd's RestrictSUIDSGID restic's chmod fails as a whole, and leaves the entry closed to all others.
             plain = mode & ~(stat.S_ISUID | stat.S_ISGID)
             os.chmod(name, plain, dir_fd=parent)

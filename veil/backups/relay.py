@@ -25,7 +25,7 @@ CONNECT_TIMEOUT_S = 15.0
 ADDRESSES_MAX = 4
 """How many of a name's addresses are tried."""
 CONNECTIONS_MAX = 32
-"""restic uses five at a time."""
+"""How many connections the relay carries at a time. restic uses five."""
 
 _CHUNK_BYTES = 1 << 16
 _CONNECT = re.compile(rb"CONNECT \[?([A-Za-z0-9.:-]{1,253}?)\]?:([0-9]{1,5}) HTTP/1\.[01]\r\n")
@@ -93,25 +93,25 @@ class RepositoryRelay:
             to_server.transport.abort()
 
     def _asked(self, request: bytes) -> str:
-        found = _CONNECT.match(request)
-        if not found or int(found[2]) != self._place.port or not belongs(found[1].decode().lower(), self._place.host):
+        match = _CONNECT.match(request)
+        if not match or int(match[2]) != self._place.port or not belongs(match[1].decode().lower(), self._place.host):
             raise BackupFailed(BackupReason.FORBIDDEN, f"{self._place.host} sends restic to another server")
-        return found[1].decode()
+        return match[1].decode()
 
     async def _connect(self, name: str) -> _Streams:
-        port, why = self._place.port, "it has no address"
+        port, reason = self._place.port, "it has no address"
         try:
             addresses = await asyncio.to_thread(self._hosts.addresses_of, Server(name), port)
         except Forbidden as refusal:
             raise BackupFailed(BackupReason.FORBIDDEN, refusal.message, hint=refusal.hint) from refusal
         except OSError as error:
-            addresses, why = [], f"its name is not known ({error.strerror or error})"
+            addresses, reason = [], f"its name is not known ({error.strerror or error})"
         for address in addresses[:ADDRESSES_MAX]:
             try:
                 return await asyncio.wait_for(asyncio.open_connection(address, port), CONNECT_TIMEOUT_S)  # noqa: TID251 - an address that veil.outbound admits
             except OSError as error:
-                why = "it refuses the connection" if isinstance(error, ConnectionRefusedError) else "it does not answer"
-        raise BackupFailed(BackupReason.UNREACHABLE, f"{name}, port {port}, cannot be reached: {why}")
+                reason = "it refuses the connection" if isinstance(error, ConnectionRefusedError) else "it does not answer"
+        raise BackupFailed(BackupReason.UNREACHABLE, f"{name}, port {port}, cannot be reached: {reason}")
 
 
 async def _pump(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

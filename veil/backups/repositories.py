@@ -99,7 +99,7 @@ def claim_password(key: str, namespace: str, claim: str) -> str:
 
 
 def claim_secret(secret: Mapping[str, str], namespace: str, claim: str) -> dict[str, str]:
-    """Returns the Secret for the claim's node: with the claim's password for the namespace's key. Raises BackupFailed."""
+    """Returns the Secret for the claim's node: with the claim's password in place of the namespace's key. Raises BackupFailed."""
     key = parse_repository(secret, namespace, claim).password
     return {**secret, PASSWORD: claim_password(key, namespace, claim)}
 
@@ -111,7 +111,7 @@ def parse_repository(secret: Mapping[str, str], namespace: str, claim: str) -> C
     for key, text in secret.items():
         if key not in KEYS:
             raise _invalid(f"the Secret's key {key[:64]!r} is not supported", f"remove it; the keys are {', '.join(KEYS)}")
-        if len(text) > VALUE_MAX or not all(one.isprintable() or one in "\r\n\t" for one in text):
+        if len(text) > VALUE_MAX or not all(char.isprintable() or char in "\r\n\t" for char in text):
             raise _invalid(f"{key} is not text of at most {VALUE_MAX} characters", f"correct {key} in the Secret")
     values = {key: text.strip() for key, text in secret.items()}
     if len(values.get(PASSWORD, "")) < KEY_LEAST:
@@ -124,16 +124,16 @@ def parse_repository(secret: Mapping[str, str], namespace: str, claim: str) -> C
 
 def _place(values: Mapping[str, str]) -> S3Place | SftpPlace | FolderPlace:
     text = _required(values, PLACE, _FORMS)
-    if found := _S3.fullmatch(text):
-        return _s3(found, values)
-    if found := _SFTP[0].fullmatch(text) or _SFTP[1].fullmatch(text):
-        return _sftp(found, values)
-    if found := _FOLDER.fullmatch(text):
-        return FolderPlace(_path(found))
+    if match := _S3.fullmatch(text):
+        return _s3(match, values)
+    if match := _SFTP[0].fullmatch(text) or _SFTP[1].fullmatch(text):
+        return _sftp(match, values)
+    if match := _FOLDER.fullmatch(text):
+        return FolderPlace(_path(match))
     raise _invalid(f"{PLACE} is no address of S3, SFTP or a folder", f"{_FORMS}; a remote path has letters, digits and _./+=-")
 
 
-def _s3(found: re.Match[str], values: Mapping[str, str]) -> S3Place:
+def _s3(match: re.Match[str], values: Mapping[str, str]) -> S3Place:
     for key in S3_LOGIN:  # without them restic would ask the machine's cloud for the node's own
         _required(values, key, "add the login of the bucket to the Secret")
     variables = tuple((key, values[key]) for key in (*S3_LOGIN, *S3_OPTIONAL) if values.get(key))
@@ -142,41 +142,41 @@ def _s3(found: re.Match[str], values: Mapping[str, str]) -> S3Place:
             raise _invalid(f"{key} has a space or another character that it cannot have", f"correct {key} in the Secret")
     if (ca := values.get(CA, "")) and "-----BEGIN CERTIFICATE-----" not in ca:
         raise _invalid(f"{CA} holds no certificate", "give it in PEM form")
-    tls = found["scheme"] != "http"
+    tls = match["scheme"] != "http"
     return S3Place(
-        host=_host(found), port=_port(found, 443 if tls else 80), tls=tls, path=_path(found), variables=variables, ca=ca
+        host=_host(match), port=_port(match, 443 if tls else 80), tls=tls, path=_path(match), variables=variables, ca=ca
     )
 
 
-def _sftp(found: re.Match[str], values: Mapping[str, str]) -> SftpPlace:
-    host, port = _host(found), _port(found, 22)
+def _sftp(match: re.Match[str], values: Mapping[str, str]) -> SftpPlace:
+    host, port = _host(match), _port(match, 22)
     key = _required(values, SSH_KEY, "add a private key without a passphrase to the Secret")
     if not re.match(r"-----BEGIN [A-Z ]*PRIVATE KEY-----", key):
         raise _invalid(f"{SSH_KEY} is no private key", "give the file that ssh-keygen wrote, not the one that ends in .pub")
-    known = _required(values, KNOWN_HOSTS, f"add what `ssh-keyscan -p {port} {host}` prints to the Secret")
-    return SftpPlace(user=found["user"], host=host, port=port, path=_path(found), private_key=key, known_hosts=known)
+    known_hosts = _required(values, KNOWN_HOSTS, f"add what `ssh-keyscan -p {port} {host}` prints to the Secret")
+    return SftpPlace(user=match["user"], host=host, port=port, path=_path(match), private_key=key, known_hosts=known_hosts)
 
 
-def _host(found: re.Match[str]) -> str:
-    host = found["host"].lower()
+def _host(match: re.Match[str]) -> str:
+    host = match["host"].lower()
     try:
         return str(IPv6Address(host[1:-1])) if host.startswith("[") else host
     except ValueError:
         raise _invalid(f"{PLACE} has no IPv6 address between its brackets", _FORMS) from None
 
 
-def _port(found: re.Match[str], default: int) -> int:
-    port = int(found.groupdict().get("port") or default)
+def _port(match: re.Match[str], default: int) -> int:
+    port = int(match.groupdict().get("port") or default)
     if not 0 < port < 1 << 16:
         raise _invalid(f"{PLACE} has a port outside 1 to 65535", _FORMS)
     return port
 
 
-def _path(found: re.Match[str]) -> str:
-    parts = [part for part in found["path"].split("/") if part not in ("", ".")]
+def _path(match: re.Match[str]) -> str:
+    parts = [part for part in match["path"].split("/") if part not in ("", ".")]
     if ".." in parts:
         raise _invalid(f"{PLACE} has `..` in its path", "write the path without it")
-    return ("/" if found["path"].startswith("/") else "") + "/".join(parts) or "."
+    return ("/" if match["path"].startswith("/") else "") + "/".join(parts) or "."
 
 
 def _bracketed(host: str) -> str:

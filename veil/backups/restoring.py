@@ -26,7 +26,7 @@ SLACK_BYTES = 1 << 20
 """What a restore may take beyond the claim's size: the claim's own directory, and what file systems round differently."""
 
 FILE_LEAST_BYTES = 256 << 20
-"""The least limit on the size of one file: it holds for restic's cache too, whose packs have up to 128 MiB."""
+"""The lowest limit on the size of one file. It also applies to restic's cache, whose packs have up to 128 MiB."""
 
 _COMPLAINT = re.compile(r"ignoring error for (.*?): (.*)")
 _ATTRIBUTE = re.compile(r"(xattr|chmod|chown)\b.*: (operation not (permitted|supported)|invalid argument)$", re.IGNORECASE)
@@ -46,7 +46,7 @@ async def restore_copy(
     """See :meth:`veil.backups.engine.BackupEngine.restore`."""
     listing = await _listing(session, copy)
     beside = directory.with_name(f".{directory.name}.restoring")
-    target = beside / "target"  # restic could change the mode of this one, and not of the one above
+    target = beside / "target"  # restic could change this directory's mode, but not its parent's
     await asyncio.to_thread(remove_tree, beside)
     beside.mkdir(mode=0o700, parents=True)
     try:
@@ -114,7 +114,10 @@ def _watch(
     *,
     in_share: bool,
 ) -> SpaceWatch:
-    """Raises BackupFailed if the listing says that the backup does not fit. It may lie, so the watch measures what is written."""
+    """Returns the watch over the restore's size. Raises BackupFailed if the listing says that the backup does not fit.
+
+    The listing may lie, so the watch measures what is written.
+    """
     loop, reserve_bytes = asyncio.get_running_loop(), 0 if in_share else session.settings.free_mib << 20
     needs = f"{listing.least_bytes / (1 << 20):.1f} MiB"
     too_large = BackupFailed(BackupReason.TOO_LARGE, f"the backup takes more than the claim's {size_bytes / (1 << 20):g} MiB")
@@ -126,25 +129,25 @@ def _watch(
     if free_bytes(target) - listing.least_bytes < reserve_bytes:
         raise disk_full
 
-    def counted(used_bytes: int) -> None:
+    def report_progress(used_bytes: int) -> None:
         loop.call_soon_threadsafe(progress, min(used_bytes, listing.total_bytes), listing.total_bytes)
 
     most_bytes = size_bytes + SLACK_BYTES
     return SpaceWatch(
-        target, most_bytes=most_bytes, free_bytes=reserve_bytes, too_large=too_large, disk_full=disk_full, counted=counted
+        target, most_bytes=most_bytes, free_bytes=reserve_bytes, too_large=too_large, disk_full=disk_full, counted=report_progress
     )
 
 
 def _pattern(path: str) -> str:
-    """Returns the pattern of restic's that fits ``path`` alone."""
+    """Returns the restic pattern that matches only ``path``."""
     return re.sub(r"([*?\[\]\\])", r"\\\1", path)
 
 
 def _verify(session: ResticSession, outcome: ResticOutcome, listing: BackupListing, restored: Path) -> tuple[str, ...]:
     """Returns what was left out. Raises BackupFailed unless all files are there with their contents."""
-    complaints = [(found[1].removeprefix(TARGET), found[2]) for line in outcome.complaints if (found := _COMPLAINT.search(line))]
-    attributes = sorted({path for path, why in complaints if _ATTRIBUTE.search(why)})
-    broken = sorted({path for path, why in complaints if not _ATTRIBUTE.search(why)})
+    complaints = [(match[1].removeprefix(TARGET), match[2]) for line in outcome.complaints if (match := _COMPLAINT.search(line))]
+    attributes = sorted({path for path, cause in complaints if _ATTRIBUTE.search(cause)})
+    broken = sorted({path for path, cause in complaints if not _ATTRIBUTE.search(cause)})
     finished = any(_COUNTED.search(line) for line in outcome.complaints)
     if outcome.code and (broken or outcome.cut or not attributes or not finished):
         failure = session.failure(outcome)
@@ -167,7 +170,10 @@ def _verify(session: ResticSession, outcome: ResticOutcome, listing: BackupListi
 
 
 def _exchange(restored: Path, directory: Path, old: Path | None) -> None:
-    """``directory`` has data at every moment, and what is to be ``old`` never lies where it would be removed."""
+    """Puts the restored data in place.
+
+    ``directory`` has data at every moment, and ``old`` never lies where it would be removed.
+    """
     if not os.path.lexists(directory):
         restored.rename(directory)
         return

@@ -23,12 +23,15 @@ CACHE_MAX_BYTES = 2 << 30
 """What restic may keep on the node's disk of a repository's index and directories. Without that much room it keeps nothing."""
 
 SSH_LOG_MAX_BYTES = 1 << 16
-"""How much ssh may complain in one run."""
+"""How many bytes of errors ssh may write in one run."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResticSession:
-    """``scratch`` is an empty directory, ``folder`` the repository if it is one, and ``user`` the name in this node's locks."""
+    """Runs restic at one repository.
+
+    ``scratch`` is an empty directory, ``folder`` the repository if it is a folder, and ``user`` the name in this node's locks.
+    """
 
     repository: ClaimRepository
     settings: BackupSettings
@@ -47,28 +50,28 @@ class ResticSession:
     ) -> ResticOutcome:
         """Runs a command and returns how it ended. Raises BackupFailed for a limit, and for a server that is out of reach.
 
-        ``directories``: what it sees besides, each with whether it may write. ``file_bytes``: how large a file may get.
+        ``directories``: what else restic sees, each with whether it may write there. ``file_bytes``: how large a file may get.
         """
-        place, called = self.repository.place, invocation(self.repository, self.settings)
-        seen = dict(directories or {})
+        place, call = self.repository.place, invocation(self.repository, self.settings)
+        mounts = dict(directories or {})
         restores = arguments[0] == "restore"
         if self.folder:
-            seen[REPOSITORY] = (self.folder, "--no-lock" not in arguments)
+            mounts[REPOSITORY] = (self.folder, "--no-lock" not in arguments)
         cached = not self.folder and free_bytes(self.scratch) > CACHE_MAX_BYTES + (self.settings.free_mib << 20)
         if cached:
-            seen[CACHE] = (self._made("cache"), True)
+            mounts[CACHE] = (self._made("cache"), True)
             watches = (*watches, self._cache_watch())
         log = self.scratch / "ssh-log"
         log.write_bytes(b"")
         if isinstance(place, SftpPlace):  # the file alone: in a directory, a forged backup could put a link in its place
-            seen[SSH_LOG] = (log, True)
+            mounts[SSH_LOG] = (log, True)
         plan = {
             "root": str(self._made("root")),
-            "command": [RESTIC, *called.options, *(("--cache-dir", CACHE) if cached else ("--no-cache",)), *arguments],
-            "environment": {**called.environment, "USER": self.user},
-            "files": {**called.files, "/etc/passwd": f"{self.user}:x:{os.geteuid()}:{os.getegid()}::/veil:/bin/sh\n"},
+            "command": [RESTIC, *call.options, *(("--cache-dir", CACHE) if cached else ("--no-cache",)), *arguments],
+            "environment": {**call.environment, "USER": self.user},
+            "files": {**call.files, "/etc/passwd": f"{self.user}:x:{os.geteuid()}:{os.getegid()}::/veil:/bin/sh\n"},
             "programs": self._programs(),
-            "directories": {inside: (str(path), writable) for inside, (path, writable) in seen.items()},
+            "directories": {inside: (str(path), writable) for inside, (path, writable) in mounts.items()},
             "listen": None if isinstance(place, FolderPlace) else inside_address(place),
             "capabilities": [jail.DAC_OVERRIDE, *((jail.CHOWN, jail.FOWNER, jail.FSETID) if restores else ())],
             "memory_bytes": self.settings.memory_mib << 20,
@@ -78,13 +81,13 @@ class ResticSession:
         def watch() -> None:
             if log.stat().st_size > SSH_LOG_MAX_BYTES:
                 raise BackupFailed(BackupReason.UNREACHABLE, f"the server of {self.repository.shown} does not speak ssh properly")
-            for one in watches:
-                one()
+            for check in watches:
+                check()
 
         relay = None if isinstance(place, FolderPlace) else RepositoryRelay(place, self.hosts)
         outcome = await ResticProcess(relay, line=line, watch=watch, stall_s=self.settings.stall_s).run(plan)
-        with log.open(errors="replace") as said:
-            outcome.complaints[:0] = said.read(SSH_LOG_MAX_BYTES).splitlines()
+        with log.open(errors="replace") as log_file:
+            outcome.complaints[:0] = log_file.read(SSH_LOG_MAX_BYTES).splitlines()
         return outcome
 
     async def run(self, *arguments: str) -> None:
@@ -97,7 +100,7 @@ class ResticSession:
         return explained(outcome.code, outcome.complaints, self.repository)
 
     async def snapshots(self) -> tuple[tuple[StoredBackup, ...], tuple[str, ...]] | None:
-        """Returns the backups and the ids of unproven snapshots; None if there is no repository. No lock is in the way."""
+        """Returns the backups and the ids of unproven snapshots; None if there is no repository. It ignores locks."""
         if isinstance(self.repository.place, FolderPlace) and not self.folder:
             return None
         printed: list[bytes] = []
@@ -106,10 +109,10 @@ class ResticSession:
             return None
         if outcome.code:
             raise self.failure(outcome)
-        found = read_snapshots(printed[-1] if printed else b"")
+        listing = read_snapshots(printed[-1] if printed else b"")
         if skipped := [line for line in outcome.complaints if line.startswith(("Ignoring", "could not load"))]:
             raise explained(1, skipped, self.repository)  # restic lists the others and succeeds, and the newest may be missing
-        return found
+        return listing
 
     def _made(self, name: str) -> Path:
         (self.scratch / name).mkdir(exist_ok=True)
@@ -130,10 +133,10 @@ class ResticSession:
 
     def _programs(self) -> dict[str, str]:
         wanted = {RESTIC: self.settings.restic, **({SSH: "ssh"} if isinstance(self.repository.place, SftpPlace) else {})}
-        found = {}
+        paths = {}
         for inside, name in wanted.items():
             if not (path := shutil.which(name)):
                 raise BackupFailed(BackupReason.UNAVAILABLE, f"the claim's node has no {Path(name).name}")
-            found[inside] = path
+            paths[inside] = path
         authorities = ssl.get_default_verify_paths().cafile
-        return {**found, AUTHORITIES: authorities} if authorities else found
+        return {**paths, AUTHORITIES: authorities} if authorities else paths

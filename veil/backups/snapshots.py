@@ -20,8 +20,10 @@ SNAPSHOTS_MAX = 1000
 """The most snapshots that an order may keep; an annotation allows fewer. Each check reads the directories of all of them."""
 
 EARLIER_SERIES = 3
-"""Of how many earlier claims of the same name the last backup is kept besides. A claim that was created again starts empty, and
-its backups must not push out the last one with the data."""
+"""For how many earlier claims of the same name the last backup is kept as well.
+
+A claim that was created again starts empty, and its backups must not push out the last one with the data.
+"""
 
 EMPTIED_FACTOR = 10
 """A claim counts as emptied while its backups have less than a tenth of the bytes of an earlier one."""
@@ -80,17 +82,17 @@ def read_snapshots(printed: bytes) -> tuple[tuple[StoredBackup, ...], tuple[str,
     """Returns the backups, the oldest first, and the ids of unproven snapshots, from ``restic snapshots --json``."""
     try:
         snapshots = msgspec.json.decode(printed, type=list[_Snapshot] | None) or []
-        valid = [one for one in snapshots if SNAPSHOT_ID.fullmatch(one.id)]
-        copies = sorted((_copy(one) for one in valid if PROVEN in (one.tags or ())), key=lambda one: (one.time_s, one.id))
+        valid = [snapshot for snapshot in snapshots if SNAPSHOT_ID.fullmatch(snapshot.id)]
+        copies = sorted((_copy(item) for item in valid if PROVEN in (item.tags or ())), key=lambda item: (item.time_s, item.id))
     except (msgspec.DecodeError, ValueError, OverflowError) as error:
         raise BackupFailed(BackupReason.DAMAGED, "the repository's list of snapshots cannot be read") from error
-    return tuple(copies), tuple(one.id for one in valid if one.tags == [UNPROVEN])
+    return tuple(copies), tuple(snapshot.id for snapshot in valid if snapshot.tags == [UNPROVEN])
 
 
 def _copy(snapshot: _Snapshot) -> StoredBackup:
-    said = dict(tag.partition("=")[::2] for tag in snapshot.tags or ())
-    size_bytes, files = (int(said[name]) if _FIGURE.fullmatch(said.get(name, "")) else 0 for name in ("bytes", "files"))
-    series = said.get("series", "")
+    tags = dict(tag.partition("=")[::2] for tag in snapshot.tags or ())
+    size_bytes, files = (int(tags[name]) if _FIGURE.fullmatch(tags.get(name, "")) else 0 for name in ("bytes", "files"))
+    series = tags.get("series", "")
     time_s = snapshot.time.astimezone(UTC).timestamp()
     return StoredBackup(
         id=snapshot.id, time_s=time_s, size_bytes=size_bytes, files=files, series=series if SERIES.fullmatch(series) else ""
@@ -99,12 +101,12 @@ def _copy(snapshot: _Snapshot) -> StoredBackup:
 
 def chosen(copies: Sequence[StoredBackup], *, at_s: float | None = None, copy_id: str = "") -> StoredBackup:
     """Returns the newest backup whose id begins with ``copy_id``, and that began in the second ``at_s`` or before it."""
-    fitting = [one for one in copies if one.id.startswith(copy_id) and (at_s is None or int(one.time_s) <= at_s)]
+    fitting = [backup for backup in copies if backup.id.startswith(copy_id) and (at_s is None or int(backup.time_s) <= at_s)]
     if fitting:
-        return max(fitting, key=lambda one: one.time_s)
+        return max(fitting, key=lambda backup: backup.time_s)
     if not copies:
         raise BackupFailed(BackupReason.NO_COPY, "there is no backup of this claim")
-    oldest = datetime.fromtimestamp(min(one.time_s for one in copies), UTC)
+    oldest = datetime.fromtimestamp(min(backup.time_s for backup in copies), UTC)
     raise BackupFailed(
         BackupReason.NO_COPY,
         f"no backup {'has this id' if copy_id else 'is that old'}: the oldest is of {oldest:%Y-%m-%dT%H:%M:%SZ}",
@@ -125,23 +127,23 @@ def before_losses(copies: Sequence[C]) -> list[C]:
 
     The newest comes first. Each is EMPTIED_FACTOR times as large as the one before it, so they are few.
     """
-    found, later_bytes = [], copies[-1].size_bytes if copies else 0
-    for one in reversed(copies):
-        if one.size_bytes > EMPTIED_FACTOR * later_bytes:
-            found.append(one)
-        later_bytes = max(later_bytes, one.size_bytes)
-    return found
+    large, later_bytes = [], copies[-1].size_bytes if copies else 0
+    for backup in reversed(copies):
+        if backup.size_bytes > EMPTIED_FACTOR * later_bytes:
+            large.append(backup)
+        later_bytes = max(later_bytes, backup.size_bytes)
+    return large
 
 
 def kept(copies: Sequence[StoredBackup], new: StoredBackup, keep: int) -> tuple[StoredBackup, ...]:
     """Returns the backups that stay, of ``copies`` with the oldest first. ``new`` stays whatever other clocks said."""
-    others = [one for one in reversed(copies) if one != new]
-    last_of: dict[str, StoredBackup] = {}
-    for one in others:
-        if one.series != new.series:
-            last_of.setdefault(one.series, one)
-    lasts, ordered = [new, *list(last_of.values())[:EARLIER_SERIES]], [*reversed(others), new]
+    others = [backup for backup in reversed(copies) if backup != new]
+    last_by_series: dict[str, StoredBackup] = {}
+    for backup in others:
+        if backup.series != new.series:
+            last_by_series.setdefault(backup.series, backup)
+    lasts, ordered = [new, *list(last_by_series.values())[:EARLIER_SERIES]], [*reversed(others), new]
     staying = {*lasts, *others[: keep - 1], *before_losses(ordered)}
     for last in lasts:
-        staying.update(before_losses([one for one in ordered if one.series == last.series]))
-    return tuple(one for one in copies if one in staying)
+        staying.update(before_losses([backup for backup in ordered if backup.series == last.series]))
+    return tuple(backup for backup in copies if backup in staying)

@@ -9,13 +9,13 @@ from veil.backups.failures import BackupFailed
 from veil.runtime.machine.disk_use import tree_bytes
 
 REST_FACTOR = 4
-"""How many times as long as counting a tree took the next count waits, so that counting uses a fifth of a processor at most."""
+"""The next count waits this many times as long as the last one took, so that counting uses at most a fifth of a processor."""
 
 
 def free_bytes(path: Path) -> int:
     """Returns the room on the disk of ``path``."""
-    found = os.statvfs(path)
-    return found.f_bavail * found.f_frsize
+    disk = os.statvfs(path)
+    return disk.f_bavail * disk.f_frsize
 
 
 class SpaceWatch:

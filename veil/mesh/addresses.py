@@ -15,7 +15,7 @@ from veil.outbound.inside import IpAddress, is_local
 from veil.types import PeerId
 
 ADDRESSES_MAX = 8
-"""What a NodeInfo takes; more would be ignored by every reader."""
+"""How many addresses a NodeInfo holds. Every reader would ignore more."""
 
 FORM = "/ip4/203.0.113.7/tcp/4001, or /dns4/node.example.org/tcp/4001"
 HOW_TO_BE_DIALLED = (
@@ -38,17 +38,17 @@ class TcpAddress(NamedTuple):
 
     @property
     def ip(self) -> IpAddress | None:
-        """None for a name."""
+        """The host as an IP address; None for a name."""
         return ip_address(self.host) if self.kind in _IP_KINDS else None
 
     @property
     def is_local(self) -> bool:
-        """Whether only this machine reaches it there."""
+        """True if only this machine can reach the address."""
         return self.ip.is_loopback if self.ip else self.host == "localhost" or self.host.endswith(".localhost")
 
 
 def parse_place(text: str) -> TcpAddress:
-    """Raises ConfigInvalid for what is no multiaddr of a TCP port."""
+    """Parses the multiaddr of a TCP port. Raises ConfigInvalid for anything else."""
     parts = text.split("/")
     kind, host, port = (parts[1], parts[2], parts[4]) if len(parts) == 5 and not parts[0] and parts[3] == "tcp" else ("", "", "")
     try:
@@ -65,7 +65,7 @@ def parse_place(text: str) -> TcpAddress:
 
 
 def _as_multiaddr(text: str) -> str:
-    """What other programs write ``host:port``, with ``[…]`` around IPv6; empty for anything else."""
+    """Returns the multiaddr for ``host:port``, as other programs write it, with ``[…]`` around IPv6; empty for anything else."""
     host, _, port = text.rpartition(":")
     host = host.removeprefix("[").removesuffix("]")
     try:
@@ -79,35 +79,38 @@ def _as_multiaddr(text: str) -> str:
 
 
 def split_peer(text: str) -> tuple[str, PeerId | None]:
-    """An address and the peer that it names at its end, after ``/p2p/`` or, as once, ``/ipfs/``. Raises ConfigInvalid."""
+    """Returns an address and the peer that it names at its end, after ``/p2p/`` or the older ``/ipfs/``. Raises ConfigInvalid."""
     for separator in ("/p2p/", "/ipfs/"):
-        address, found, peer = text.rpartition(separator)
-        if found:
+        address, has_separator, peer = text.rpartition(separator)
+        if has_separator:
             return address, parse_peer_id(peer)
     return text, None
 
 
 def check_peer_id(text: str, me: PeerId) -> None:
-    """VEIL_NODE_PEERID of the node ``me``: empty, or its ID in any form. Raises ConfigInvalid, which says what to put there."""
-    said = peer_id_text(me)
-    reason = f"this node's key is {said}"
+    """Checks VEIL_NODE_PEERID of the node ``me``: it is empty, or its ID in any form.
+
+    Raises ConfigInvalid with the right value.
+    """
+    own_id = peer_id_text(me)
+    reason = f"this node's key is {own_id}"
     try:
         if not text or parse_peer_id(text) == me:
             return
     except ConfigInvalid as error:
         reason = f"{error.message}; {reason}"
     raise ConfigInvalid(
-        f"VEIL_NODE_PEERID is {text}: {reason}", hint=f"put {said} there, or start with the directory of the other node"
+        f"VEIL_NODE_PEERID is {text}: {reason}", hint=f"put {own_id} there, or start with the directory of the other node"
     )
 
 
 def parse_listen(text: str) -> tuple[str, ...]:
-    """VEIL_LIBP2P_LISTEN, comma separated. Raises ConfigInvalid, which names the setting."""
+    """Parses VEIL_LIBP2P_LISTEN, which is comma separated. Raises ConfigInvalid, which names the setting."""
     return tuple(str(place) for place in _parse_all("VEIL_LIBP2P_LISTEN", text.split(","), None))
 
 
 def parse_announce(texts: Iterable[str], me: PeerId) -> tuple[str, ...]:
-    """VEIL_LIBP2P_ANNOUNCE of the node ``me``. Raises ConfigInvalid, which names the setting."""
+    """Parses VEIL_LIBP2P_ANNOUNCE of the node ``me``. Raises ConfigInvalid, which names the setting."""
     places = _parse_all("VEIL_LIBP2P_ANNOUNCE", texts, me)
     for place in places:
         if place.port == 0 or (place.ip and place.ip.is_unspecified):
@@ -134,23 +137,23 @@ def _parse_all(setting: str, texts: Iterable[str], me: PeerId | None) -> list[Tc
 
 
 def parse_bootstrap(texts: Iterable[str]) -> dict[PeerId, tuple[str, ...]]:
-    """VEIL_LIBP2P_BOOTSTRAP: addresses by peer. Raises ConfigInvalid, which names the setting."""
-    found: dict[PeerId, tuple[str, ...]] = {}
+    """Parses VEIL_LIBP2P_BOOTSTRAP into addresses by peer. Raises ConfigInvalid, which names the setting."""
+    addresses: dict[PeerId, tuple[str, ...]] = {}
     for text in texts:
         try:
             address, peer = split_peer(text)
             if peer is None:
                 raise ConfigInvalid(f"{text!r} has no peer ID", hint="add the peer ID: /ip4/…/tcp/…/p2p/12D3KooW…")
-            found[peer] = (*found.get(peer, ()), str(parse_place(address)))
+            addresses[peer] = (*addresses.get(peer, ()), str(parse_place(address)))
         except ConfigInvalid as error:
             raise ConfigInvalid(f"VEIL_LIBP2P_BOOTSTRAP: {error.message}", hint=error.hint) from error
-    return found
+    return addresses
 
 
 def published(
     bound: Iterable[str], announced: Sequence[str], interfaces: Callable[[], Sequence[IpAddress]], *, local: bool
 ) -> tuple[str, ...]:
-    """What others are told: ``announced``, or else what is bound, with the addresses of ``interfaces`` for a wildcard.
+    """Returns the addresses to publish: ``announced``, or else the bound ones, with those of ``interfaces`` for a wildcard.
 
     Addresses that only this machine reaches are left out unless ``local`` says that the whole cluster is on it.
     """
@@ -161,9 +164,9 @@ def published(
 
 
 def leads_away(text: str) -> bool:
-    """True if other machines could reach the author at this address. Members may share a private network.
+    """True if other machines could reach the node that published this address. Members may share a private network.
 
-    A node that dialled any other would reach its own machine, or a service of its cloud.
+    A node that dialled any other address would reach its own machine, or a service of its cloud.
     """
     try:
         ip = parse_place(text).ip
@@ -177,5 +180,5 @@ def _expanded(place: TcpAddress, interfaces: Callable[[], Sequence[IpAddress]], 
         return [place]
     # A socket bound to [::] takes IPv4 as well.
     versions = (4,) if place.kind == "ip4" else (4, 6)
-    found = [TcpAddress(f"ip{ip.version}", str(ip), place.port) for ip in interfaces() if ip.version in versions]
-    return found or ([TcpAddress("ip4", "127.0.0.1", place.port)] if local else [])
+    expanded = [TcpAddress(f"ip{ip.version}", str(ip), place.port) for ip in interfaces() if ip.version in versions]
+    return expanded or ([TcpAddress("ip4", "127.0.0.1", place.port)] if local else [])

@@ -1,4 +1,4 @@
-"""Finds the members that answer, and say themselves that others have to do their work for the cluster.
+"""Finds the members that stand aside: they answer, but say that others have to do their work for the cluster.
 
 Such a node keeps its replicas. It coordinates no shard, checks no decision and is no candidate.
 """
@@ -12,12 +12,12 @@ from veil.wire.presence import PresenceOfOneWhoStandsAside, read_presence
 
 
 def standing_aside(members: Iterable[Member]) -> set[PeerId]:
-    """Returns those members. If they are the majority, the trouble is the whole cluster's, and all keep their work."""
+    """Returns the members that stand aside; none if they are the majority, because then the whole cluster has the trouble."""
     present = [member for member in members if member.state in (PeerState.ALIVE, PeerState.SUSPECT)]
-    aside = {member.peer for member in present if _says_so(member.metadata)}
+    aside = {member.peer for member in present if _stands_aside(member.metadata)}
     return aside if 2 * len(aside) <= len(present) else set()
 
 
 @lru_cache(maxsize=64)  # placement asks at every tick, and most members say the same
-def _says_so(metadata: bytes) -> bool:
+def _stands_aside(metadata: bytes) -> bool:
     return isinstance(read_presence(metadata), PresenceOfOneWhoStandsAside)

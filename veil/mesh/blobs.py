@@ -24,13 +24,13 @@ _UNFINISHED = ".part-"
 _BEGUN = ".fetch-"
 
 BEGUN_KEPT_S = 86_400
-"""How long the beginning of a fetched content is kept, to go on from there."""
+"""How long a partly fetched content is kept, so that a later fetch can resume it."""
 
 READ_BYTES = 1024 * 1024
 
 
 class Receiving:
-    """A content on its way in, from its first byte to its last."""
+    """Writes and hashes a content while it arrives."""
 
     def __init__(self, file: IO[bytes]) -> None:
         self.size_bytes = 0
@@ -47,7 +47,7 @@ class Receiving:
         self._file.write(chunk)
 
     def catch_up(self) -> None:
-        """Takes what the file has already as written."""
+        """Reads what the file already holds, and counts it as written."""
         while chunk := self._file.read(READ_BYTES):
             self._hash.update(chunk)
             self.size_bytes += len(chunk)
@@ -64,7 +64,7 @@ class Receiving:
 
 
 class BlobStore:
-    """The files of one node."""
+    """Stores the blobs of one node as files."""
 
     def __init__(self, directory: Path) -> None:
         directory.mkdir(parents=True, exist_ok=True, mode=0o700)
@@ -80,7 +80,7 @@ class BlobStore:
 
     @contextmanager
     def receive(self, digest: Digest) -> Iterator[Receiving]:
-        """Keeps what is written inside. Raises DigestMismatch at the end, and keeps nothing, if it is another content."""
+        """Keeps what the block writes. If that is another content, it keeps nothing and raises DigestMismatch at the end."""
         with self._locked(fcntl.LOCK_SH):
             descriptor, name = tempfile.mkstemp(prefix=_UNFINISHED, dir=self.directory)
             temporary = Path(name)
@@ -95,12 +95,13 @@ class BlobStore:
 
     @contextmanager
     def resume(self, digest: Digest) -> Iterator[Receiving]:
-        """As :meth:`receive`, but what was written before an error stays: :meth:`Receiving.catch_up` first.
+        """Works as :meth:`receive`, but keeps what was written before an error. Call :meth:`Receiving.catch_up` first.
 
-        For one caller at a time. After a DigestMismatch nothing stays, since nobody knows which byte is wrong.
+        Only one caller at a time may use it for a digest. After a DigestMismatch nothing stays, since any byte may be the wrong
+        one.
         """
-        begun = self.directory / f"{_BEGUN}{digest.hex()}"
-        with begun.open("a+b") as file:
+        partial = self.directory / f"{_BEGUN}{digest.hex()}"
+        with partial.open("a+b") as file:
             file.seek(0)
             receiving = Receiving(file)
             try:
@@ -108,12 +109,12 @@ class BlobStore:
                 self._check(receiving, digest)
             except BaseException as error:
                 if isinstance(error, DigestMismatch) or receiving.size_bytes == 0:
-                    begun.unlink(missing_ok=True)
+                    partial.unlink(missing_ok=True)
                 raise
-        begun.replace(self.path(digest))
+        partial.replace(self.path(digest))
 
     def read(self, digest: Digest) -> bytes:
-        """The content. Raises NotFound, or DigestMismatch when the file has changed; it is removed then."""
+        """Returns the content. Raises NotFound, or DigestMismatch if the file has changed; the file is removed then."""
         try:
             content = self.path(digest).read_bytes()
         except FileNotFoundError as error:
@@ -124,7 +125,7 @@ class BlobStore:
         return content
 
     def open(self, digest: Digest) -> tuple[IO[bytes], int]:
-        """For streaming it out (the receiver verifies), with its size. Raises NotFound."""
+        """Returns the open file and its size, for streaming it to a receiver that verifies it. Raises NotFound."""
         try:
             file = self.path(digest).open("rb")
         except FileNotFoundError as error:
@@ -163,7 +164,7 @@ class BlobStore:
             os.close(descriptor)
 
     def path(self, digest: Digest) -> Path:
-        """Where the content is, if it is here."""
+        """Returns where the content is, if it is here."""
         return self.directory / digest.hex()
 
     @staticmethod

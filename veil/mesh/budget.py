@@ -9,7 +9,7 @@ K = TypeVar("K", bound=Hashable)
 
 @dataclass(slots=True, kw_only=True)
 class Bucket:
-    """A token bucket that is told the time. ``at_s`` is when ``tokens`` was right."""
+    """Implements a token bucket, whose caller passes the time. ``at_s`` is when ``tokens`` was last updated."""
 
     capacity: float
     per_s: float
@@ -29,7 +29,7 @@ class Bucket:
         return True
 
     def spend(self, amount: float, now_s: float) -> float:
-        """Takes ``amount`` in any case; how many seconds it will be until nothing is owed."""
+        """Takes ``amount`` even if that leaves a debt. Returns how many seconds it takes until the debt is paid."""
         self._refill(now_s)
         self.tokens -= amount
         return max(0.0, -self.tokens / self.per_s)
@@ -47,7 +47,7 @@ class Bucket:
 
 
 class Buckets(Generic[K]):
-    """One bucket for each key, at most ``keys_max`` of them: full ones are forgotten first, then the longest unused."""
+    """Keeps one bucket for each key, and at most ``keys_max``. It forgets full ones first, then the longest unused."""
 
     def __init__(self, capacity: float, per_s: float, keys_max: int, now_s: Callable[[], float]) -> None:
         self._capacity = capacity
@@ -60,16 +60,16 @@ class Buckets(Generic[K]):
         return len(self._buckets)
 
     def take(self, key: K, amount: float = 1.0) -> bool:
-        return self._of(key).take(amount, self._now_s())
+        return self._bucket_of(key).take(amount, self._now_s())
 
     def spend(self, key: K, amount: float) -> float:
-        return self._of(key).spend(amount, self._now_s())
+        return self._bucket_of(key).spend(amount, self._now_s())
 
     def give_back(self, key: K, amount: float = 1.0) -> None:
         if key in self._buckets:
             self._buckets[key].give_back(amount)
 
-    def _of(self, key: K) -> Bucket:
+    def _bucket_of(self, key: K) -> Bucket:
         bucket = self._buckets.pop(key, None)
         if bucket is None:
             if len(self._buckets) >= self._keys_max:

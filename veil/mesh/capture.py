@@ -1,9 +1,9 @@
 """Records everything that other nodes are sent, for audits that search it for leaks.
 
-Twice, by both processes into one file: as libp2p gets them (before Noise, after sealing), and, with ``opened:`` before the
-protocol, as the receiver has them once it has opened what was sealed to it. What is sealed to somebody else stays sealed in
-both. A record is 4 bytes of length and a CBOR array ``[receiver, protocol, bytes]``. Off unless asked for; not for
-production, where it would only fill the disk.
+Both processes write into one file, so each message is there twice: as libp2p gets it (before Noise, after sealing), and, with
+``opened:`` before the protocol, as the receiver has it once it has opened what was sealed to it. What is sealed to another node
+stays sealed in both. A record is 4 bytes of length and a CBOR array ``[receiver, protocol, bytes]``. Capturing is off unless
+asked for. It is not for production, where it would only fill the disk.
 """
 
 import struct

@@ -1,8 +1,8 @@
 """Starts meshd, keeps it running, and carries messages to and from it.
 
-The socket is a socket pair whose other end only the child inherits: there is no path that anybody else could open, and the
-child sees the end of its parent however that comes. The child is in a session of its own, so that a terminal's Ctrl-C is
-the parent's to handle. It is started again, with growing, jittered pauses, for as long as the parent wants a mesh.
+The socket is a socket pair whose other end only the child inherits: there is no path that another process could open, and the
+child sees the end of its parent however that comes. The child is in a session of its own, so that a terminal's Ctrl-C is the
+parent's to handle. It is started again, with growing, jittered pauses, for as long as the parent wants a mesh.
 """
 
 import asyncio
@@ -33,7 +33,7 @@ READY_TIMEOUT_S = 120.0
 says so at once."""
 
 SETTLED_S = 60.0
-"""A child that lived so long and ended is started again without a pause."""
+"""A child that ends after it has lived this long is started again without a pause."""
 
 RESTART_MIN_S = 0.2
 RESTART_MAX_S = 10.0
@@ -48,7 +48,9 @@ class _EndedEarly(Exception):
 
 
 class _Messages(asyncio.StreamReader):
-    """Passes each message on as it arrives. A task that read them would wait for another pass of the node's busy event loop.
+    """Passes each message on as it arrives.
+
+    A task that reads them would have to wait for another pass of the node's busy event loop.
 
     ``read`` returns at the end of the socket, or raises what a message caused.
     """
@@ -68,7 +70,7 @@ class _Messages(asyncio.StreamReader):
 
 
 class Child:
-    """One meshd at a time."""
+    """Runs one meshd at a time, and restarts it when it ends."""
 
     def __init__(
         self,
@@ -80,7 +82,7 @@ class Child:
         on_end: Callable[[], None],
     ) -> None:
         self.addresses: list[str] = []
-        """What the present meshd listens on."""
+        """The multiaddrs that the present meshd listens on."""
         self._setup = setup
         self._seed = seed
         self._on_message = on_message
@@ -94,7 +96,7 @@ class Child:
 
     @property
     def pid(self) -> int | None:
-        """None while no meshd runs."""
+        """The process id of meshd; None while none runs."""
         return self._process.pid if self._process is not None and self._process.returncode is None else None
 
     async def start(self) -> None:
@@ -116,7 +118,7 @@ class Child:
             raise
 
     async def stop(self) -> None:
-        """Lets meshd say farewell, then ends it."""
+        """Lets meshd tell its peers that it leaves, then ends it."""
         self._stopping = True
         self.send(Leave())
         if self._process is not None and self.pid is not None:
@@ -128,7 +130,10 @@ class Child:
             self._supervisor = None
 
     def send(self, head: control.ToMeshd, payload: bytes = b"") -> bool:
-        """False while no meshd runs: the message is lost. ``on_start`` is called for each, and what it sends is read first."""
+        """Sends a message to meshd. Returns False while none runs: the message is then lost.
+
+        ``on_start`` is called for each new meshd, and what it sends is read first.
+        """
         if self._writer is None or self._writer.is_closing():
             return False
         self._writer.write(control.pack(head, payload))
@@ -143,14 +148,14 @@ class Child:
     async def _supervise(self) -> None:
         while not self._stopping:
             async for attempt in AsyncRetrying(
-                retry=retry_if_exception(self._may_pass),
+                retry=retry_if_exception(self._is_retryable),
                 wait=wait_exponential_jitter(multiplier=RESTART_MIN_S, max=RESTART_MAX_S, jitter=RESTART_MIN_S),
             ):
                 with attempt:
                     await self._live_once()
 
-    def _may_pass(self, error: BaseException) -> bool:
-        """Whether another start may help. Who waits for the first one is told at once when it cannot be made."""
+    def _is_retryable(self, error: BaseException) -> bool:
+        """True if another start may help. If the first start fails, the caller that waits for it gets the error at once."""
         if isinstance(error, _EndedEarly):
             return True
         if not isinstance(error, Exception) or self._ready is None or not self._ready.done():
@@ -159,7 +164,7 @@ class Child:
         return True
 
     async def _live_once(self) -> None:
-        """One meshd from its start to its end. Raises _EndedEarly."""
+        """Runs one meshd from its start to its end. Raises _EndedEarly."""
         if self._stopping:
             return
         loop = asyncio.get_running_loop()
@@ -208,7 +213,10 @@ class Child:
             self._on_message(head, payload)
 
     def _supervisor_ended(self, task: "asyncio.Task[None]") -> None:
-        """Cancelled by :meth:`stop`, or failed in a way that no restart mends (no interpreter, no file descriptors)."""
+        """Reports a supervisor that failed in a way that no restart mends (no interpreter, no file descriptors).
+
+        It does nothing if :meth:`stop` has cancelled the supervisor.
+        """
         error = None if task.cancelled() else task.exception()
         if error is not None:
             logger.error("meshd cannot be kept running: %s", error, exc_info=error)
@@ -245,5 +253,6 @@ class Child:
             if not line:
                 return
             text = line.decode(errors="replace").rstrip()
-            level = level_of(text, level)  # a traceback's last line has that of its first; its frames would use up the burst
+            # A traceback's last line gets the level of its first. Its frames are logged as INFO, or they would use up the burst.
+            level = level_of(text, level)
             logger.log(logging.INFO if text.startswith(" ") else level, "meshd: %s", text)

@@ -1,4 +1,4 @@
-"""The mesh for a node: :class:`veil.mesh.ports.Mesh` over a meshd child process.
+"""Implements :class:`veil.mesh.ports.Mesh` for a node, over a meshd child process.
 
 Everything that needs the node's secrets or its handlers happens here, on the node's side of the socket: sealing, opening,
 serving. meshd moves sealed bytes. Blobs do not pass through the socket; both sides work on the same directory.
@@ -59,7 +59,7 @@ from veil.wire.codec import Message
 logger = logging.getLogger(__name__)
 
 GRACE_S = 1.0
-"""How much later than meshd, which keeps the deadline, this side gives up: then meshd itself is stuck."""
+"""How much longer than the deadline this side waits. meshd keeps the deadline, so after that it is stuck itself."""
 
 READ_AT_ONCE_MAX_BYTES = 64 * 1024
 """A content up to this size is read and hashed on the event loop, which takes less time than handing it to a thread."""
@@ -78,10 +78,10 @@ _ERRORS: dict[str, type[VeilError]] = {
 
 
 class LibP2PMesh:
-    """One node's mesh.
+    """Connects one node to the mesh.
 
-    ``preset`` names the SWIM figures (:mod:`veil.mesh.swim.preset`). ``limits`` bound what others cost. ``capture`` records all
-    that is given to receivers (:mod:`veil.mesh.capture`).
+    ``preset`` names the SWIM figures (:mod:`veil.mesh.swim.preset`). ``limits`` bound what other nodes may cost this one.
+    ``capture`` records all that is given to receivers (:mod:`veil.mesh.capture`).
     """
 
     def __init__(
@@ -107,7 +107,7 @@ class LibP2PMesh:
         self._capture = capture
         self._reach = Reach()
         self._limits = limits or MeshLimits()
-        self._opened = Capture(capture) if capture else None
+        self._opened_capture = Capture(capture) if capture else None
         self._random = rng or SystemRandom()
         self._feed = Feed()
         self._handlers: dict[str, Handler] = {}
@@ -131,16 +131,16 @@ class LibP2PMesh:
 
     @property
     def published(self) -> tuple[str, ...]:
-        """The multiaddrs that others are to be told, for the registry."""
+        """The multiaddrs to publish in the registry."""
         return self._reach.told
 
     @property
     def pid(self) -> int | None:
-        """meshd's process; None while it is being started."""
+        """meshd's process id; None while it is being started."""
         return self._child.pid
 
     async def start(self) -> None:
-        """Raises MeshUnavailable."""
+        """Starts meshd, on other ports if the remembered ones fail. Raises MeshUnavailable."""
         try:
             await self._child.start()
         except MeshUnavailable:
@@ -153,8 +153,8 @@ class LibP2PMesh:
         await self._child.stop()
         await self._serving.close()
         self._feed.close()
-        if self._opened is not None:
-            self._opened.close()
+        if self._opened_capture is not None:
+            self._opened_capture.close()
 
     def allow(
         self,
@@ -237,8 +237,10 @@ class LibP2PMesh:
         if peer not in self._addresses:
             return ()
         call = next(self._numbers)
-        _, found = await self._call(call, Locate(call=call, peer=peer, deadline_ms=_milliseconds(deadline_s)), b"", deadline_s)
-        return tuple(found.decode().split())
+        _, addresses = await self._call(
+            call, Locate(call=call, peer=peer, deadline_ms=_milliseconds(deadline_s)), b"", deadline_s
+        )
+        return tuple(addresses.decode().split())
 
     def members(self) -> list[Member]:
         return with_small_marked([self._own, *self._members.values()], self._small)
@@ -259,7 +261,7 @@ class LibP2PMesh:
     async def _call(
         self, call: int, head: Ask | Push | FetchBlob | Locate, payload: bytes, deadline_s: float
     ) -> tuple[Done, bytes]:
-        """Its answer if that is a success or a peer's refusal. Raises whatever error meshd names."""
+        """Calls meshd, and returns its answer if that is a success or a peer's refusal. Raises whatever error meshd names."""
         future: asyncio.Future[tuple[Done, bytes]] = asyncio.get_running_loop().create_future()
         self._calls[call] = future
         try:
@@ -304,11 +306,11 @@ class LibP2PMesh:
             case Serve():
                 self._serving.start(self._serve(head, payload))
             case MemberSeen():
-                self._see(head)
+                self._update_member(head)
             case Linked():
                 metrics.CONNECTIONS.set(head.members)
             case Published():
-                trials = tuple(Trial(PeerId(one.peer), one.tried, one.reached) for one in head.trials)
+                trials = tuple(Trial(PeerId(trial.peer), trial.tried, trial.reached) for trial in head.trials)
                 self._reach = Reach(told=head.addresses, trials=trials)
             case _:
                 logger.error("meshd sent an unexpected %s", type(head).__name__)
@@ -337,11 +339,11 @@ class LibP2PMesh:
         return "ok", seal_reply(peer, nonce, reply)
 
     def _record(self, receiver: PeerId, protocol: str, content: bytes) -> None:
-        """What the receiver will have once it has opened it; meshd records the same as it goes to the wire."""
-        if self._opened is not None:
-            self._opened.record(receiver, f"opened:{protocol}", content)
+        """Captures what the receiver will have after opening it. meshd captures the same message as it goes to the wire."""
+        if self._opened_capture is not None:
+            self._opened_capture.record(receiver, f"opened:{protocol}", content)
 
-    def _see(self, seen: MemberSeen) -> None:
+    def _update_member(self, seen: MemberSeen) -> None:
         state = PeerState(seen.state)
         after = Member(peer=PeerId(seen.peer), state=state, incarnation=seen.incarnation, metadata=seen.metadata)
         if after.peer == self.peer_id:
@@ -356,7 +358,7 @@ class LibP2PMesh:
         if (before.state, before.metadata) != (after.state, after.metadata):
             self._feed.publish(after)
 
-    # meshd's beginnings and ends
+    # When meshd starts and ends
 
     def _setup(self) -> Setup:
         return Setup(
@@ -378,7 +380,7 @@ class LibP2PMesh:
             self._child.send(Announce(metadata=self._metadata))
 
     def _interrupt(self) -> None:
-        """What was asked is lost, and nothing is known of the others until the next meshd has met them."""
+        """Fails the open calls after meshd has ended, and marks all peers as suspect until the next meshd has met them."""
         metrics.CONNECTIONS.set(0)
         for future in self._calls.values():
             if not future.done():

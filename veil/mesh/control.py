@@ -18,7 +18,7 @@ from veil.wire.codec import Message, encode
 from veil.wire.scalars import Bytes32, UInt
 
 HEAD_MAX_BYTES = 4 * 1024 * 1024
-"""The list of all registered peers and their addresses."""
+"""The largest head. It has room for the list of all registered peers and their addresses."""
 
 PAYLOAD_MAX_BYTES = SEALED_MAX_BYTES
 
@@ -28,7 +28,7 @@ Metadata = Annotated[bytes, Meta(max_length=METADATA_MAX_BYTES)]
 
 
 class Setup(Message, frozen=True, tag="setup"):
-    """First of all, with the node's key seed as payload: it is never in an argument or the environment."""
+    """The first message. Its payload is the node's key seed, which is thus never in an argument or the environment."""
 
     cluster: Bytes32
     listen: tuple[str, ...]
@@ -39,9 +39,9 @@ class Setup(Message, frozen=True, tag="setup"):
     capture: str = ""
     mdns: bool = False
     announce: tuple[str, ...] = ()
-    """Where others reach this node, in its operator's words; empty for what it listens on."""
+    """Where others reach this node, as its operator has set it; empty for the addresses that it listens on."""
     local: bool = True
-    """The whole cluster is on this machine: others may be told of loopback."""
+    """True if the whole cluster is on this machine, so that loopback addresses may be published."""
 
 
 class AllowedPeer(Message, frozen=True, tag="allowed-peer"):
@@ -50,23 +50,23 @@ class AllowedPeer(Message, frozen=True, tag="allowed-peer"):
 
 
 class Allow(Message, frozen=True, tag="allow"):
-    """Exactly these may connect."""
+    """Says that exactly these peers may connect."""
 
     peers: tuple[AllowedPeer, ...]
     organisations: tuple[tuple[Bytes32, str], ...] = ()
-    """Of these peers, and of this node."""
+    """The organisation of each of these peers, and of this node."""
     small: tuple[Bytes32, ...] = ()
     """The small members among them."""
 
 
 class Announce(Message, frozen=True, tag="announce"):
-    """The metadata of this node's next alive claim."""
+    """Sets the metadata of this node's next alive claim."""
 
     metadata: Metadata
 
 
 class Ask(Message, frozen=True, tag="ask"):
-    """A request to a peer; the payload is sealed. Answered by Done, with the sealed reply."""
+    """Sends a request to a peer; the payload is sealed. meshd answers by Done, with the sealed reply."""
 
     call: UInt
     peer: Bytes32
@@ -89,7 +89,7 @@ class FetchBlob(Message, frozen=True, tag="fetch"):
 
 
 class Locate(Message, frozen=True, tag="locate"):
-    """Where is a peer? Answered by Done, with IP addresses and blanks between them."""
+    """Asks where a peer is. meshd answers by Done, with IP addresses and blanks between them."""
 
     call: UInt
     peer: Bytes32
@@ -97,7 +97,7 @@ class Locate(Message, frozen=True, tag="locate"):
 
 
 class GiveUp(Message, frozen=True, tag="give-up"):
-    """Nobody waits for the Done of ``call`` any more."""
+    """Says that the node has stopped waiting for the Done of ``call``."""
 
     call: UInt
 
@@ -110,7 +110,7 @@ class Served(Message, frozen=True, tag="served"):
 
 
 class Leave(Message, frozen=True, tag="leave"):
-    """Say farewell to the others, then end."""
+    """Tells meshd to announce to its peers that it leaves, and then to end."""
 
 
 class Ready(Message, frozen=True, tag="ready"):
@@ -128,14 +128,14 @@ class Tried(Message, frozen=True, tag="tried"):
 
 
 class Published(Message, frozen=True, tag="published"):
-    """Which addresses others are to be told of this node, and what members found there: before Ready, and at each change."""
+    """Reports this node's addresses to publish, and what members found there. It comes before Ready, and at each change."""
 
     addresses: tuple[str, ...]
     trials: tuple[Tried, ...] = ()
 
 
 class StartFailed(Message, frozen=True, tag="failed"):
-    """meshd cannot start, and why; it ends."""
+    """Says why meshd cannot start. meshd ends after it."""
 
     message: str
     hint: str = ""
@@ -150,7 +150,7 @@ class Done(Message, frozen=True, tag="done"):
 
 
 class Serve(Message, frozen=True, tag="serve"):
-    """A peer's request, its payload sealed to this node. To be answered by Served."""
+    """Passes on a peer's request, whose payload is sealed to this node. The node answers by Served."""
 
     call: UInt
     peer: Bytes32
@@ -159,7 +159,7 @@ class Serve(Message, frozen=True, tag="serve"):
 
 
 class MemberSeen(Message, frozen=True, tag="seen"):
-    """A member is not what it was."""
+    """Reports that a member's state has changed."""
 
     peer: Bytes32
     state: str
@@ -168,7 +168,7 @@ class MemberSeen(Message, frozen=True, tag="seen"):
 
 
 class Linked(Message, frozen=True, tag="linked"):
-    """With how many members there is a connection now."""
+    """Reports with how many members there is a connection now."""
 
     members: UInt
 
@@ -180,7 +180,7 @@ _KINDS: dict[str, type[Message]] = {str(kind.__struct_config__.tag): kind for ki
 
 
 def pack(head: Message, payload: bytes = b"") -> bytes:
-    """One message."""
+    """Returns the bytes of one message: both lengths, the head, and the payload."""
     data = encode(head)
     return _LENGTHS.pack(len(data), len(payload)) + data + payload
 

@@ -10,11 +10,11 @@ from collections.abc import AsyncIterator
 from veil.mesh.ports import Member
 
 BACKLOG_MAX = 4096
-"""Changes kept for one reader that does not read."""
+"""How many changes are kept for a reader that does not read."""
 
 
 class Feed:
-    """One publisher, any number of readers."""
+    """Delivers the changes of one publisher to any number of readers."""
 
     def __init__(self) -> None:
         self._queues: set[asyncio.Queue[Member | None]] = set()
@@ -25,7 +25,7 @@ class Feed:
             self._put(queue, member)
 
     def subscribe(self) -> AsyncIterator[Member]:
-        """Everything published from now on, until :meth:`close`."""
+        """Returns an iterator over everything that is published from now on, until :meth:`close`."""
         queue: asyncio.Queue[Member | None] = asyncio.Queue(BACKLOG_MAX)
         if self._closed:
             queue.put_nowait(None)
@@ -33,7 +33,7 @@ class Feed:
         return self._read(queue)
 
     def close(self) -> None:
-        """Ends every subscription after what it has not read yet."""
+        """Ends every subscription once its reader has read the remaining changes."""
         self._closed = True
         for queue in self._queues:
             self._put(queue, None)

@@ -10,23 +10,23 @@ from veil.errors import WireInvalid
 from veil.wire.codec import Message, encode
 
 HEAD_MAX_BYTES = 4096
-"""The head of a request, a reply or a blob; the largest is below 300 bytes."""
+"""The size limit for the head of a request, a reply or a blob. The largest real one is below 300 bytes."""
 
 FRAME_MAX_BYTES = 4 * 1024 * 1024
-"""One SWIM frame: a full exchange among 1,000 members is below 1 MB."""
+"""The size limit for one SWIM frame. A full exchange among 1,000 members is below 1 MB."""
 
 _LENGTH = struct.Struct(">I")
 LENGTH_BYTES = _LENGTH.size
 
 
 def pack(head: Message) -> bytes:
-    """``head`` with its length before it."""
+    """Returns the encoded ``head`` with its length before it."""
     data = encode(head)
     return _LENGTH.pack(len(data)) + data
 
 
 def unpack_length(data: bytes, max_bytes: int) -> int:
-    """The length in 4 bytes. Raises WireInvalid past ``max_bytes``."""
+    """Returns the length that 4 bytes encode. Raises WireInvalid past ``max_bytes``."""
     (length,) = _LENGTH.unpack(data)
     if length > max_bytes:
         raise WireInvalid(f"a frame of {length} bytes; at most {max_bytes} are accepted")

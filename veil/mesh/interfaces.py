@@ -13,25 +13,28 @@ NETWORKS = Path("/sys/class/net")
 IPV6_ADDRESSES = Path("/proc/net/if_inet6")
 
 CONTAINER_PORTS = ("veth", "vnet", "tap")
-"""How the ends of containers and virtual machines at a bridge are called."""
+"""The names of containers' and virtual machines' ports at a bridge begin with these."""
 
 CONTAINER_LINK = "veth"
-"""How the machine's end of a container's own link is called. Its address is the same on every link of every node."""
+"""The name of the machine's end of a container's link begins with this. Its address is the same on every link of every node."""
 
 SHORT_LIVED = 0x01 | 0x20 | 0x40
-"""Flags of IPv6 addresses: temporary, deprecated, tentative. Each new one would be published anew."""
+"""These flags mark IPv6 addresses that are temporary, deprecated or tentative. Each new one would have to be published."""
 
 
 def machine_addresses() -> list[IpAddress]:
-    """Of the interfaces that are up, public ones first; not loopback, link-local ones, and bridges for containers only."""
+    """Returns the addresses of the interfaces that are up, public ones first.
+
+    It leaves out loopback, link-local addresses, and bridges that are only for containers.
+    """
     states = psutil.net_if_stats()
-    found = [
+    addresses = [
         address
         for name, entries in psutil.net_if_addrs().items()
         if name in states and states[name].isup and not _is_for_containers(name)
         for address in _addresses([entry.address for entry in entries if entry.family in (socket.AF_INET, socket.AF_INET6)])
     ]
-    return sorted(found, key=is_private)
+    return sorted(addresses, key=is_private)
 
 
 def _addresses(texts: list[str]) -> Iterator[IpAddress]:
@@ -43,7 +46,7 @@ def _addresses(texts: list[str]) -> Iterator[IpAddress]:
 
 
 def _is_for_containers(name: str) -> bool:
-    """Whether it is a bridge without a way out of this machine, or a link: every machine's has the same address."""
+    """True for a container's link, or a bridge without a way out of this machine. Every machine's has the same address."""
     if name.startswith(CONTAINER_LINK):
         return True
     try:

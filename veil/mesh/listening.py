@@ -26,21 +26,24 @@ class Addressing:
 
 
 class ListenPorts:
-    """``listen`` are the multiaddrs of the settings, ``file`` keeps what became of them (None: nothing does)."""
+    """Remembers the ports that a node got.
+
+    ``listen`` are the settings' multiaddrs; ``file`` keeps the bound ones, unless None.
+    """
 
     def __init__(self, listen: Sequence[str], file: Path | None) -> None:
         self._listen = tuple(listen)
         self._file = file
         self.wanted: tuple[str, ...] = self._read()
-        """What to listen on instead of ``listen``; empty for no wish."""
+        """The remembered multiaddrs, to listen on instead of ``listen``; empty if there are none."""
 
     def remember(self, bound: Sequence[str]) -> None:
         if self._file is not None and tuple(bound) != self._read() and self._fits(bound):
-            with suppress(OSError):  # a full disk: others are told of another port then
+            with suppress(OSError):  # a full disk: the node publishes another port after a restart then
                 self._file.write_text("\n".join(bound) + "\n")
 
     def forget(self) -> bool:
-        """False if nothing was wished."""
+        """Forgets the remembered multiaddrs. Returns False if there were none."""
         wished, self.wanted = bool(self.wanted), ()
         return wished
 
@@ -52,7 +55,7 @@ class ListenPorts:
         return bound if self._fits(bound) else ()
 
     def _fits(self, bound: Sequence[str]) -> bool:
-        """Whether the settings leave these ports open, and nothing else."""
+        """True if ``bound`` is exactly the settings' multiaddrs, with a port in place of each 0."""
         try:
             free = tuple(str(parse_place(text)._replace(port=0)) for text in bound)
         except ConfigInvalid:

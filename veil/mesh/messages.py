@@ -23,16 +23,16 @@ REACH_PROTOCOL = "/veil/reach/1"
 WANTED_PROTOCOL = "/veil/wanted/1"
 
 CLAIMS_MAX = 8192
-"""Claims in one frame: a push-pull of 1,000 members, each with its accusers, stays below."""
+"""How many claims one frame may have. A push-pull of 1,000 members, each with its accusers, stays below that."""
 
 SEALED_MAX_BYTES = REQUEST_MAX_BYTES + 1024
-"""A sealed request or reply: its payload, the sealed head and the seal."""
+"""The size limit for a sealed request or reply: its payload, the sealed head and the seal."""
 
 PIECE_MAX_BYTES = 1024 * 1024
-"""Of a blob, asked for at once: what is in memory for each source, and lost when it stops in the middle."""
+"""How much of a blob is asked for at once. That much is in memory for each source, and lost if the source stops in the middle."""
 
 INLINE_MAX_BYTES = 256 * 1024
-"""A blob that is pushed without asking first whether it is wanted: within yamux's window, and less than a round trip costs."""
+"""A blob up to this size is pushed without asking first. It fits into yamux's window, and costs less than a round trip."""
 
 PROTOCOL_NAME_MAX = 64
 
@@ -57,7 +57,7 @@ class Statement(Message, frozen=True, tag="veil/swim-claim.1"):
 
 
 class SwimFrame(Message, frozen=True, tag="veil/swim-frame.1"):
-    """One SWIM message between neighbours, with claims on its back.
+    """One SWIM message between neighbours, which also carries claims.
 
     ``probe`` asks the receiver to ping ``target``; ``ack`` and ``nack`` answer the ``sequence`` of a ping or probe;
     ``pull`` gives the sender's whole state and asks for the receiver's, ``push`` only gives.
@@ -70,7 +70,7 @@ class SwimFrame(Message, frozen=True, tag="veil/swim-frame.1"):
 
 
 class RequestHead(Message, frozen=True, tag="veil/request-head.1"):
-    """Before ``size_bytes`` of a payload sealed to the receiver."""
+    """Precedes ``size_bytes`` of a payload that is sealed to the receiver."""
 
     protocol: ProtocolName
     size_bytes: Annotated[int, Meta(ge=0, le=SEALED_MAX_BYTES)]
@@ -79,7 +79,7 @@ class RequestHead(Message, frozen=True, tag="veil/request-head.1"):
 
 
 class ReplyHead(Message, frozen=True, tag="veil/reply-head.1"):
-    """Before ``size_bytes`` of a reply sealed to the asker (none unless ``ok``)."""
+    """Precedes ``size_bytes`` of a reply that is sealed to the asker. There are none unless the status is ``ok``."""
 
     status: Literal["ok", "unserved", "failed"]
     size_bytes: Annotated[int, Meta(ge=0, le=SEALED_MAX_BYTES)] = 0
@@ -111,7 +111,7 @@ class BlobGet(Message, frozen=True, tag="veil/blob-get.2"):
 
 
 class BlobPut(Message, frozen=True, tag="veil/blob-put.2"):
-    """Before ``size_bytes`` of a content that the receiver shall keep; answered by a BlobReply after they are verified.
+    """Precedes ``size_bytes`` of a content for the receiver to keep. The receiver verifies them, and answers by a BlobReply.
 
     Past INLINE_MAX_BYTES the sender waits for a BlobReply ``send`` before the first of them.
     """
@@ -121,26 +121,26 @@ class BlobPut(Message, frozen=True, tag="veil/blob-put.2"):
 
 
 class BlobReply(Message, frozen=True, tag="veil/blob-reply.2"):
-    """``full``: the receiver keeps no more for this sender."""
+    """Answers a BlobGet or BlobPut. ``full`` means that the receiver keeps no more for this sender."""
 
     status: Literal["ok", "send", "missing", "mismatch", "full"]
     size_bytes: Annotated[int, Meta(ge=0, le=BLOB_MAX_BYTES)] = 0
 
 
 class Bring(Message, frozen=True, tag="veil/bring.1"):
-    """Asks a neighbour for ``peer``, who cannot be dialled. Answered by a Way."""
+    """Asks a neighbour for a connection to ``peer``, which cannot be dialled. It answers by a RelayAnswer."""
 
     peer: Bytes32
 
 
 class ConnectionWanted(Message, frozen=True, tag="veil/wanted.1"):
-    """What the neighbour then tells that peer: who wants it. Answered by a Way, which the neighbour passes back."""
+    """Tells the peer of a Bring which node wants it. It answers by a RelayAnswer, which the neighbour passes back."""
 
     peer: Bytes32
 
 
 class RelayAnswer(Message, frozen=True, tag="veil/way.1"):
-    """``dialled``: a direct connection is there. ``circuit``: what follows on this stream is a connection of the two."""
+    """Says how two peers connect. ``dialled``: there is a direct connection. ``circuit``: this stream carries one from now on."""
 
     kind: Literal["dialled", "circuit", "none"]
 
@@ -152,7 +152,7 @@ class TryMe(Message, frozen=True, tag="veil/try-me.1"):
 
 
 class Reached(Message, frozen=True, tag="veil/reached.1"):
-    """Which addresses were tried, and at which of them the sender of TryMe answered."""
+    """Says which addresses were tried, and at which of them the sender of TryMe answered."""
 
     tried: Annotated[tuple[str, ...], Meta(max_length=ADDRESSES_MAX)]
     reached: Annotated[tuple[str, ...], Meta(max_length=ADDRESSES_MAX)]

@@ -7,7 +7,7 @@ from veil.wire.steering import is_at
 
 def member_at(mesh: Mesh, place: str) -> Member | None:
     """Returns the member that ``place`` names, in whatever state."""
-    return next((one for one in mesh.members() if place and is_at(place, one.peer)), None)
+    return next((member for member in mesh.members() if place and is_at(place, member.peer)), None)
 
 
 def node_at(mesh: Mesh, place: str) -> PeerId | None:

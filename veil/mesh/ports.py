@@ -11,10 +11,10 @@ REQUEST_MAX_BYTES = 4 * 1024 * 1024
 BLOB_MAX_BYTES = 512 * 1024 * 1024
 METADATA_MAX_BYTES = 256
 RATE_MIN_BYTES_PER_S = 64 * 1024
-"""A transfer that is slower on the whole is ended: a peer that dribbles would hold its stream, and our file, for ever."""
+"""The lowest average rate of a transfer. A slower one is ended, or a dribbling peer would hold its stream and file for ever."""
 
 Handler = Callable[[PeerId, bytes], Awaitable[bytes]]
-"""Serves one request: the authenticated sender and its bytes; gives back the reply's bytes."""
+"""Such a function serves one request: it gets the authenticated sender and its bytes, and returns the reply's bytes."""
 
 
 class PeerState(StrEnum):
@@ -42,7 +42,7 @@ def with_small_marked(members: list[Member], small: Collection[PeerId]) -> list[
 
 
 class Trial(NamedTuple):
-    """What came of it when ``peer`` dialled this node at each of ``tried``."""
+    """Says at which addresses ``peer`` reached this node when it dialled each of ``tried``."""
 
     peer: PeerId
     tried: tuple[str, ...]
@@ -54,9 +54,9 @@ class Reach:
     """Where other machines reach this node."""
 
     told: tuple[str, ...] = ()
-    """The multiaddrs that they are told; none where only this machine could dial them."""
+    """The published multiaddrs; none if only this machine could dial them."""
     trials: tuple[Trial, ...] = ()
-    """Of these addresses, by the members that were asked last."""
+    """What the members that were asked last found at these addresses."""
 
 
 class Mesh(Protocol):
@@ -67,7 +67,7 @@ class Mesh(Protocol):
     async def start(self) -> None: ...
 
     async def close(self) -> None:
-        """Leave gracefully."""
+        """Leaves the mesh gracefully."""
         ...
 
     def allow(
@@ -76,7 +76,7 @@ class Mesh(Protocol):
         organisations: Mapping[PeerId, str] | None = None,
         small: Collection[PeerId] = (),
     ) -> None:
-        """The registry's Active and Cordoned peers and their multiaddrs: exactly these may connect. Others are cut off.
+        """Lets exactly the registry's Active and Cordoned ``peers``, given with their multiaddrs, connect. Others are cut off.
 
         Accusers count by ``organisations``, which has this node too. Peers without one count as one organisation.
         ``small`` names the small members, whose accusations do not count.
@@ -84,23 +84,23 @@ class Mesh(Protocol):
         ...
 
     def serve(self, protocol: str, handler: Handler) -> None:
-        """Answer requests of ``protocol`` (for example ``round/1``). An exception becomes MeshUnavailable at the caller."""
+        """Answers requests of ``protocol`` (for example ``round/1``). An exception becomes MeshUnavailable at the caller."""
         ...
 
     async def request(self, peer: PeerId, protocol: str, payload: bytes, *, deadline_s: float = 5.0) -> bytes:
-        """Ask one peer. The payload is sealed to ``peer`` and opened there, besides the transport's own encryption."""
+        """Asks one peer. The payload is sealed to ``peer`` and opened there, besides the transport's own encryption."""
         ...
 
     async def put(self, content: bytes) -> Digest:
-        """Keep a content here."""
+        """Keeps a content on this node."""
         ...
 
     async def push(self, digest: Digest, peer: PeerId, *, deadline_s: float = 10.0) -> None:
-        """Have ``peer`` keep a content that is here. Returns once it has verified and stored it. Raises CopyRefused."""
+        """Makes ``peer`` keep a content that is here. Returns once it has verified and stored it. Raises CopyRefused."""
         ...
 
     async def get(self, digest: Digest, *, sources: Sequence[PeerId] = (), deadline_s: float = 10.0) -> bytes:
-        """The content, from here or else from ``sources`` (none given: all alive members), verified."""
+        """Returns the verified content, from here or else from ``sources``; without any, from all alive members."""
         ...
 
     async def has(self, digest: Digest) -> bool: ...
@@ -108,20 +108,22 @@ class Mesh(Protocol):
     async def drop(self, digest: Digest) -> None: ...
 
     async def locate(self, peer: PeerId, *, deadline_s: float = 10.0) -> tuple[str, ...]:
-        """The IP addresses at which ``peer`` has proven its key, for connections beside the mesh; none where it is reached over
-        other members alone."""
+        """Returns the IP addresses at which ``peer`` has proven its key, for connections beside the mesh.
+
+        There are none if it is reached only over other members.
+        """
         ...
 
     def members(self) -> list[Member]:
-        """Everybody allowed, this node included."""
+        """Returns all allowed members, this node included."""
         ...
 
     def reach(self) -> Reach: ...
 
     def set_metadata(self, metadata: bytes) -> None:
-        """What this node's next alive message says (at most 256 bytes)."""
+        """Sets what this node's next alive message says (at most 256 bytes)."""
         ...
 
     def changes(self) -> AsyncIterator[Member]:
-        """Every change of a member's state from now on, and of what members say of themselves, this one included."""
+        """Yields every change of a member's state from now on, and every change of metadata, this node's included."""
         ...

@@ -1,7 +1,7 @@
 """Encrypts requests and replies from node to node, so that the transport and its process see only sizes.
 
-Inside the seal, before the payload, stands a head that says what it is for: a request cannot be taken to another protocol
-or be passed on as another peer's, a reply answers exactly one request. Who sent it is vouched for by Noise.
+Inside the seal, before the payload, stands a head that says what it is for: a request cannot be taken to another protocol or be
+passed on as another peer's, a reply answers exactly one request. Noise vouches for the sender.
 """
 
 import struct
@@ -19,12 +19,12 @@ _LENGTH = struct.Struct(">H")
 
 
 def seal_request(receiver: PeerId, sender: PeerId, protocol: str, nonce: bytes, payload: bytes) -> bytes:
-    """Only ``receiver`` opens it. Raises Untrusted for a key that cannot be sealed to."""
+    """Returns a request that only ``receiver`` can open. Raises Untrusted for a key that cannot be sealed to."""
     return seal(receiver, _join(SealedRequest(protocol=protocol, sender=sender, nonce=nonce), payload))
 
 
 def open_request(identity: Identity, sender: PeerId, protocol: str, sealed: bytes) -> tuple[bytes, bytes]:
-    """Nonce and payload of what ``sender`` asks of ``protocol``. Raises Untrusted if it was sealed for anything else."""
+    """Returns nonce and payload of ``sender``'s request for ``protocol``. Raises Untrusted if it was sealed for anything else."""
     head, payload = _split(identity.open(sealed), SealedRequest)
     if head.sender != sender or head.protocol != protocol:
         raise Untrusted("a request that was sealed by another peer or for another protocol")
@@ -32,12 +32,12 @@ def open_request(identity: Identity, sender: PeerId, protocol: str, sealed: byte
 
 
 def seal_reply(receiver: PeerId, nonce: bytes, payload: bytes) -> bytes:
-    """Only ``receiver``, who sent ``nonce``, opens it."""
+    """Returns a reply that only ``receiver``, which sent ``nonce``, can open."""
     return seal(receiver, _join(SealedReply(nonce=nonce), payload))
 
 
 def open_reply(identity: Identity, nonce: bytes, sealed: bytes) -> bytes:
-    """The payload of the reply to the request with ``nonce``. Raises Untrusted if it answers another."""
+    """Returns the payload of the reply to the request with ``nonce``. Raises Untrusted if it answers another."""
     head, payload = _split(identity.open(sealed), SealedReply)
     if head.nonce != nonce:
         raise Untrusted("a reply to another request")

@@ -1,6 +1,6 @@
 """Sets up child processes: which variables they inherit and, for those that answer by a pipe, how they end.
 
-Those exit cleanly, write no core dumps, and end when their parent ends.
+The latter exit cleanly, write no core dumps, and end when their parent ends.
 """
 
 import ctypes
@@ -26,7 +26,7 @@ OUTSIDE = (
     *("HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy", "NO_PROXY", "no_proxy"),
     *("SSL_CERT_FILE", "SSL_CERT_DIR", "REQUESTS_CA_BUNDLE"),
 )
-"""Those that a child needs besides if it asks servers outside. An address of a proxy may have a password in it."""
+"""A child also needs these variables if it contacts outside servers. A proxy's address may have a password in it."""
 
 _PR_SET_PDEATHSIG = 1
 _PR_SET_DUMPABLE = 4
@@ -41,7 +41,7 @@ def environment(*more: str) -> dict[str, str]:
 
 
 def take_pipes() -> tuple[BinaryIO, BinaryIO]:
-    """Standard input and output for frames; whatever else is printed (by native code too) goes to standard error."""
+    """Returns standard input and output for frames. Whatever else is printed, by native code too, goes to standard error."""
     logging.basicConfig(stream=sys.stderr, level=logging.WARNING)
     output = os.fdopen(os.dup(1), "wb", buffering=0)
     os.dup2(2, 1)
@@ -49,7 +49,7 @@ def take_pipes() -> tuple[BinaryIO, BinaryIO]:
 
 
 def harden(*, shows_files: bool = False) -> None:
-    """No core file and no debugger sees this process's memory; it does not outlive its parent.
+    """Hides this process's memory from core files and debuggers, and makes it end with its parent.
 
     ``shows_files``: programs that it starts open its files by ``/proc``. A debugger of the same user can then see it too.
     """
@@ -65,7 +65,7 @@ def hide() -> None:
 
 
 def rss_bytes() -> int:
-    """Resident memory of this process. Only the first call opens a file."""
+    """Returns the resident memory of this process. Only the first call opens a file."""
     return int(os.pread(_statm(), 256, 0).split()[1]) * resource.getpagesize()
 
 

@@ -8,7 +8,7 @@ import os
 from pathlib import Path
 
 _LIBRARY = ctypes.CDLL(None, use_errno=True)
-"""It is opened once: each opening defines a class, which takes longer than most calls, and a start makes some twenty."""
+"""The library is opened once: each opening defines a class, which takes longer than most calls, and a start makes some twenty."""
 
 _MFD_CLOEXEC = 1
 _PIDFD_SEND_SIGNAL, _PIDFD_OPEN = 424, 434

@@ -16,8 +16,10 @@ from pathlib import Path
 from typing import TextIO
 
 LARGE_BYTES = 1 << 20
-"""What is this large is a mapping of its own, and the system's again as soon as it is freed. (Left alone, glibc raises its limit
-with each such piece that is freed, up to 32 MB, and the next one is part of a heap.)"""
+"""An allocation of this size gets a mapping of its own, and returns to the system as soon as it is freed.
+
+Left alone, glibc raises this limit with each such piece that is freed, up to 32 MB, and the next one is part of a heap.
+"""
 
 COLLECT_AFTER = (20_000, 20, 20)
 """gc's thresholds; Python's own are 700, 10 and 10."""
@@ -38,11 +40,14 @@ _MADV_DONTNEED = 4
 _AUTHORITIES = "SSL_CERT_FILE"
 
 _MAPPING = re.compile(r"([0-9a-f]+)-([0-9a-f]+) (\S{4}) \S+ \S+ \d+ *(.*)")
-"""The first line of a mapping in smaps: from, to, what is allowed, and its file or another name."""
+"""This matches the first line of a mapping in smaps: start, end, permissions, and its file or another name."""
 
 
 def keep_little() -> None:
-    """One heap for all threads, which shrinks when its end is free. Before threads are started, since they keep theirs."""
+    """Makes all threads share one heap, which shrinks when its end is free.
+
+    Call it before threads start: they keep their heaps.
+    """
     libc = ctypes.CDLL(None)
     if hasattr(libc, "mallopt"):
         for setting, value in ((_M_ARENA_MAX, 1), (_M_TRIM_THRESHOLD, LARGE_BYTES), (_M_MMAP_THRESHOLD, LARGE_BYTES)):
@@ -67,12 +72,12 @@ def without_authorities() -> Iterator[None]:
 
 
 def give_back(smaps: TextIO | None = None) -> None:
-    """After a start, or something large: what it needed and nobody needs again is the system's.
+    """Returns unused memory to the system. Call it after a start, or after a large piece of work.
 
-    That is garbage, the free pages in the middle of the heap, and what loading libraries has read of their files. The last stays
-    in the page cache and only counts as this process's no more; what is used again is there again at once.
+    That is garbage, the free pages in the middle of the heap, and the pages that were read to load libraries. The last stay in
+    the page cache and only stop counting as this process's, so those that are needed again come back at once.
 
-    A process that may open no file passes its ``smaps``, open.
+    A process that may open no file passes its ``smaps``, already open.
     """
     gc.collect()
     trim(smaps)
@@ -106,24 +111,24 @@ class TrimAtRest:
 
 
 def unchanged_files(smaps: str) -> list[tuple[int, int]]:
-    """The mappings in ``smaps`` whose pages are all as they are in a file: nobody has written to them, and nobody can."""
-    found: list[tuple[int, int]] = []
+    """Returns the read-only mappings in ``smaps`` whose pages are all unchanged pages of a file."""
+    unchanged: list[tuple[int, int]] = []
     mapping, is_read_only_file = (0, 0), False
     for line in smaps.splitlines():
         if header := _MAPPING.fullmatch(line):
-            start, end, allowed, name = header.groups()
+            start, end, permissions, name = header.groups()
             mapping = int(start, 16), int(end, 16)
-            is_read_only_file = allowed in ("r--p", "r-xp") and name.startswith("/") and not name.endswith(" (deleted)")
+            is_read_only_file = permissions in ("r--p", "r-xp") and name.startswith("/") and not name.endswith(" (deleted)")
         elif is_read_only_file and line.startswith("Anonymous:") and line.split()[1] == "0":
-            found.append(mapping)
-    return found
+            unchanged.append(mapping)
+    return unchanged
 
 
 def collect_rarely() -> None:
-    """What was imported is never looked at again, and the rest not every few milliseconds.
+    """Makes the garbage collector skip all present objects from now on, and run less often for the rest.
 
-    Modules are most of the heap, and looking through all of it takes 0.1 s, in which nobody is answered. So call it after the
-    imports; before them, too, it saves a sixth of their time.
+    Modules are most of the heap, and looking through all of it takes 0.1 s, during which the process answers nothing. So call it
+    after the imports; before them, too, it saves a sixth of their time.
     """
     gc.collect()
     gc.freeze()

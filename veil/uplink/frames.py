@@ -23,7 +23,7 @@ _DESTINATION = struct.Struct("!B4sH")
 _PORT = struct.Struct("!BH")
 
 OpenPorts = frozenset[tuple[int, int]]
-"""Each is a protocol and a number."""
+"""Each element is a protocol and a port number."""
 
 
 class UplinkBroken(ConnectionError):
@@ -50,7 +50,7 @@ def target_in(body: bytes) -> FlowTarget:
 
 
 def packed_ports(ports: Iterable[tuple[int, int]]) -> bytes:
-    return b"".join(_PORT.pack(*one) for one in sorted(ports)[:PORTS_MAX])
+    return b"".join(_PORT.pack(*port) for port in sorted(ports)[:PORTS_MAX])
 
 
 def ports_in(body: bytes) -> OpenPorts:

@@ -40,17 +40,20 @@ SILENT_S, DNS_SILENT_S = 120.0, 10.0
 HELD_DATAGRAMS_MAX = 16
 
 WINDOW_FIRST_BYTES, WINDOW_MAX_BYTES = 1 << 14, 1 << 21
-"""How much of one connection may be under way. It grows while the program reads large pieces."""
+"""The first and the largest window: how many bytes of one connection may be under way.
+
+The window grows while the program reads large pieces.
+"""
 
 UNSENT_MAX_BYTES = 1 << 21
-"""The stream is given up when so much waits to be sent, which only answers to an end that does not read can cause."""
+"""The stream is given up when this much waits to be sent. Only answers to an end that does not read can pile up so far."""
 
 Dial = Callable[[FlowTarget], Awaitable[socket.socket]]
-"""Returns a connected socket that does not block. Raises OSError, also to refuse."""
+"""Such a function returns a connected socket that does not block. It raises OSError, also to refuse."""
 
 
 class FlowBudget:
-    """What is left for the multiplexers that share it: flows, and bytes by which their windows may grow."""
+    """Holds what is left for the multiplexers that share it: flows, and bytes by which their windows may grow."""
 
     def __init__(self, flows: int = 4 * FLOWS_MAX, window_bytes: int = 32 << 20) -> None:
         self.flows = flows
@@ -63,7 +66,7 @@ class _Flow:
     def __init__(self, number: int, target: FlowTarget, own: socket.socket | None = None) -> None:
         self.number, self.target, self.socket = number, target, own
         self.credit = self.granted = self.window = WINDOW_FIRST_BYTES
-        """What this end may still send, what the other may, and the most that the other ever may."""
+        """How much this end may still send, how much the other end may, and the other end's whole window."""
         self.inbox = bytearray()
         self.arrived, self.credited = asyncio.Event(), asyncio.Event()
         self.has_ended = self.is_broken = self.is_complete = False
@@ -76,7 +79,7 @@ class _Flow:
 
 
 class Multiplexer:
-    """One end of an uplink. ``on_notice`` gets kind and body of each frame that belongs to no flow.
+    """Runs one end of an uplink. ``on_notice`` gets kind and body of each frame that belongs to no flow.
 
     ``before_sending`` is called before a program's bytes are sent.
     """
@@ -121,7 +124,7 @@ class Multiplexer:
             self._open.popitem()[1].task.cancel()
 
     def close(self) -> None:
-        """Also ends the flows that wait for a stream."""
+        """Ends the stream and all flows, also those that wait for a stream."""
         self.detach()
         for flow in self._flows:
             flow.task.cancel()
@@ -218,7 +221,7 @@ class Multiplexer:
                 self.send(RESET, number=flow.number)
         if flow.socket is None:
             return
-        if flow.inbox:  # a server's last words before its reset
+        if flow.inbox:  # what a server sent just before its reset
             with contextlib.suppress(OSError):
                 flow.socket.send(flow.inbox)
         flow.inbox.clear()
@@ -227,7 +230,7 @@ class Multiplexer:
         else:
             reset(flow.socket)
 
-    def _send_of(self, flow: _Flow, kind: int, body: bytes = b"") -> None:
+    def _send_for_flow(self, flow: _Flow, kind: int, body: bytes = b"") -> None:
         if self._open.get(flow.number) is flow:
             self.send(kind, body, flow.number)
 
@@ -237,7 +240,7 @@ class Multiplexer:
             while self.writer is None:
                 await self._attached.wait()
         self._open[flow.number] = flow
-        self._send_of(flow, OPEN, flow.target.packed())
+        self._send_for_flow(flow, OPEN, flow.target.packed())
         if flow.socket is not None:
             await self._relay(flow, flow.socket)
             return
@@ -251,51 +254,51 @@ class Multiplexer:
     async def _answer(self, flow: _Flow) -> None:
         """Runs a flow that the other end has opened."""
         async with asyncio.timeout(HOLD_S):
-            own = flow.socket = await self._dial(flow.target)
+            sock = flow.socket = await self._dial(flow.target)
         if flow.target.protocol == TCP:
-            await self._relay(flow, own)
+            await self._relay(flow, sock)
             return
-        flow.deliver = own.send
+        flow.deliver = sock.send
         while flow.held:
-            own.send(flow.held.pop(0))
+            sock.send(flow.held.pop(0))
         while True:
-            await readable(own)
+            await readable(sock)
             with contextlib.suppress(BlockingIOError):
-                self._send_datagram(flow, own.recv(BODY_MAX_BYTES))
+                self._send_datagram(flow, sock.recv(BODY_MAX_BYTES))
 
     def _send_datagram(self, flow: _Flow, data: bytes) -> None:
         flow.arrived.set()
         if self.writer is not None and self.writer.transport.get_write_buffer_size() < UNSENT_MAX_BYTES // 2:
-            self._send_of(flow, DATA, data)
+            self._send_for_flow(flow, DATA, data)
 
-    async def _relay(self, flow: _Flow, own: socket.socket) -> None:
+    async def _relay(self, flow: _Flow, sock: socket.socket) -> None:
         async with asyncio.TaskGroup() as both:
-            both.create_task(self._from_program(flow, own))
-            both.create_task(self._to_program(flow, own))
+            both.create_task(self._from_program(flow, sock))
+            both.create_task(self._to_program(flow, sock))
         flow.is_complete = not flow.is_broken
 
-    async def _from_program(self, flow: _Flow, own: socket.socket) -> None:
+    async def _from_program(self, flow: _Flow, sock: socket.socket) -> None:
         while True:
             while not flow.credit:
                 flow.credited.clear()
                 await flow.credited.wait()
-            await readable(own)
-            async with self._turn:  # or all flows that wait would write when the stream has room for one
+            await readable(sock)
+            async with self._turn:  # otherwise all waiting flows would write when the stream has room for one
                 if self.writer is not None:
                     await self.writer.drain()
                 try:
-                    data = own.recv(min(flow.credit, BODY_MAX_BYTES))
+                    data = sock.recv(min(flow.credit, BODY_MAX_BYTES))
                 except BlockingIOError:
                     continue
                 if not data:
                     break
                 flow.credit -= len(data)
                 self._before_sending()
-                self._send_of(flow, DATA, data)
+                self._send_for_flow(flow, DATA, data)
         if not flow.is_broken:
-            self._send_of(flow, END)
+            self._send_for_flow(flow, END)
 
-    async def _to_program(self, flow: _Flow, own: socket.socket) -> None:
+    async def _to_program(self, flow: _Flow, sock: socket.socket) -> None:
         try:
             while flow.inbox or not flow.has_ended:
                 if not flow.inbox:
@@ -303,13 +306,13 @@ class Multiplexer:
                     await flow.arrived.wait()
                     continue
                 try:
-                    sent = own.send(flow.inbox)
+                    sent = sock.send(flow.inbox)
                 except BlockingIOError:
-                    await writable(own)
+                    await writable(sock)
                     continue
                 del flow.inbox[:sent]
                 self._grant(flow, sent)
-            own.shutdown(socket.SHUT_WR)
+            sock.shutdown(socket.SHUT_WR)
         except OSError:
             flow.is_broken = True  # what the program has written until then is still sent
 
@@ -320,4 +323,4 @@ class Multiplexer:
             flow.window += more
         if (free := flow.window - flow.granted - len(flow.inbox)) >= flow.window // 4:
             flow.granted += free
-            self._send_of(flow, CREDIT, free.to_bytes(4))
+            self._send_for_flow(flow, CREDIT, free.to_bytes(4))

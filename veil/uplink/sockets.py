@@ -14,12 +14,12 @@ PAUSE_S = 1.0
 
 def new_socket(protocol: int) -> socket.socket:
     """Returns a socket that does not block. The port that TCP picks for it stays free for a listener. Raises OSError."""
-    made = socket.socket(socket.AF_INET, socket.SOCK_STREAM if protocol == TCP else socket.SOCK_DGRAM)
-    made.setblocking(False)
+    sock = socket.socket(socket.AF_INET, socket.SOCK_STREAM if protocol == TCP else socket.SOCK_DGRAM)
+    sock.setblocking(False)
     if protocol == TCP:
-        made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        made.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    return made
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    return sock
 
 
 async def connected(made: socket.socket, address: str, port: int) -> socket.socket:
@@ -54,7 +54,7 @@ async def writable(connection: socket.socket) -> None:
 
 async def until_one_ends(*work: Awaitable[object]) -> None:
     """Runs all until one returns or loses its connection, and cancels the others."""
-    tasks = [asyncio.ensure_future(one) for one in work]
+    tasks = [asyncio.ensure_future(awaitable) for awaitable in work]
     try:
         await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
     finally:

@@ -27,11 +27,11 @@ logger = logging.getLogger(__name__)
 
 
 class ParentGone(Exception):
-    """There is nobody left to work for."""
+    """The parent has closed its end of the socket."""
 
 
 class ControlSocket:
-    """Messages to and from the parent."""
+    """Exchanges messages with the parent."""
 
     def __init__(self, connected: trio.socket.SocketType) -> None:
         self._socket = connected
@@ -39,7 +39,7 @@ class ControlSocket:
         self._unpacker = control.Unpacker()
 
     async def send(self, head: control.FromMeshd, payload: bytes = b"") -> None:
-        """A whole message, also when the caller is being cancelled. Raises ParentGone."""
+        """Sends a whole message, also when the caller is being cancelled. Raises ParentGone."""
         try:
             async with self._lock:
                 if rest := send_some(self._socket, control.pack(head, payload)):
@@ -49,7 +49,7 @@ class ControlSocket:
             raise ParentGone from error
 
     async def receive(self) -> tuple[Message, bytes]:
-        """Raises ParentGone or WireInvalid."""
+        """Returns the next head and payload. Raises ParentGone or WireInvalid."""
         while (message := self._unpacker.next()) is None:
             try:
                 data = await receive_some(self._socket)
@@ -85,7 +85,7 @@ async def run(descriptor: int) -> None:
 
 
 def _first(group: BaseExceptionGroup[VeilError]) -> VeilError:
-    """trio's nurseries wrap what they raise, as often as they are nested."""
+    """Returns the first error in a group. trio's nurseries wrap what they raise, as often as they are nested."""
     inner = group.exceptions[0]
     return _first(inner) if isinstance(inner, BaseExceptionGroup) else inner
 

@@ -8,7 +8,7 @@ from veil.mesh.meshd.wire import READ_BYTES, Wire
 
 
 class RelayedConnection(ReadWriteCloser):
-    """A stream in the place of a TCP connection."""
+    """Lets a stream take the place of a TCP connection."""
 
     def __init__(self, wire: Wire) -> None:
         self._wire = wire
@@ -29,5 +29,5 @@ class RelayedConnection(ReadWriteCloser):
         await self._wire.reset()
 
     def get_remote_address(self) -> tuple[str, int] | None:
-        """The neighbour's would be wrong, the peer's is not known."""
+        """Returns None: the relaying neighbour's address would be wrong, and the peer's is not known."""
         return None

@@ -59,7 +59,7 @@ class Parent(Protocol):
 
 
 class Daemon:
-    """Everything between the parent's socket and the network."""
+    """Connects the parent's socket with the network."""
 
     def __init__(self, parent: Parent, setup: Setup, identity: Identity, rng: random.Random, clock: Clock) -> None:
         if setup.preset not in PRESETS:
@@ -107,7 +107,7 @@ class Daemon:
         self._calls = 0
 
     async def run(self) -> None:
-        """Until the parent says Leave or goes away. Raises MeshUnavailable, ConfigInvalid."""
+        """Serves until the parent says Leave or goes away. Raises MeshUnavailable, ConfigInvalid."""
         async with self._host.run(self._listen), trio.open_nursery() as nursery:
             await self._reach.look()
             await self._parent.send(Ready(addresses=tuple(self._host.addresses())))
@@ -126,7 +126,7 @@ class Daemon:
             nursery.cancel_scope.cancel()
 
     def connected(self, peer: PeerId) -> bool:
-        """Whether there is a connection to ``peer``."""
+        """True if there is a connection to ``peer``."""
         return self._host.connected(peer)
 
     def _take(self, head: Message, payload: bytes, nursery: trio.Nursery) -> None:

@@ -1,7 +1,7 @@
 """Carries requests and replies between meshds. The nodes encrypt the payloads, so meshd sees only their sizes.
 
-A request either is answered in time or fails; it is never sent twice, because only its author knows whether that is safe.
-What a peer makes this node hold and take in has bounds that no well-behaved peer meets: a stream beyond them is reset.
+A request either is answered in time or fails; it is never sent twice, because only its author knows whether that is safe. What a
+peer can make this node hold and receive has bounds that no well-behaved peer reaches. A stream beyond them is reset.
 """
 
 from collections import Counter
@@ -21,13 +21,13 @@ from veil.settings.groups import MeshLimits
 from veil.types import PeerId
 
 FRAME_TIMEOUT_S = 30.0
-"""From the first byte of a request, its head's included, to its last: a peer that dribbles is cut off."""
+"""How long a request may take from the first byte of its head to its last byte. A peer that dribbles is cut off."""
 
 STREAMS_SERVED_MAX = 32
-"""Streams of one peer that are served at a time: twice what a well-behaved peer opens."""
+"""How many streams of one peer are served at a time: twice what a well-behaved peer opens."""
 
 HELD_MAX_BYTES = STREAMS_PER_PEER_MAX * SEALED_MAX_BYTES
-"""Requests of one peer that are being read or answered, by the sizes they announce: all that a pool of streams can carry."""
+"""How many announced bytes of one peer's requests may be read or answered at a time: all that a pool of streams can carry."""
 
 RECEIVED_BURST_BYTES = 2 * HELD_MAX_BYTES
 
@@ -43,7 +43,7 @@ Serve = Callable[[PeerId, RequestHead, bytes], Awaitable[PeerReply]]
 
 
 class Exchange:
-    """Both sides of the request protocol."""
+    """Implements both sides of the request protocol."""
 
     def __init__(self, host: Host, pool: Pool, serve: Serve, limits: MeshLimits) -> None:
         self._pool = pool
@@ -55,7 +55,7 @@ class Exchange:
         host.serve(REQUEST_PROTOCOL, self._on_stream)
 
     async def ask(self, peer: PeerId, protocol: str, sealed: bytes, deadline_s: float) -> PeerReply:
-        """One request, one answer. Raises MeshUnavailable, DeadlineExceeded, WireInvalid."""
+        """Sends one request, and returns its answer. Raises MeshUnavailable, DeadlineExceeded, WireInvalid."""
         head = RequestHead(protocol=protocol, size_bytes=len(sealed), deadline_ms=int(deadline_s * 1000))
         with trio.move_on_after(deadline_s):
             async with self._pool.borrow(peer) as wire:
@@ -79,7 +79,7 @@ class Exchange:
             await wire.reset()
 
     async def _serve_one(self, wire: Wire) -> bool:
-        """Whether the stream can be used again."""
+        """Serves one request. True if the stream can be used again."""
         await wire.started()
         with trio.move_on_after(FRAME_TIMEOUT_S) as patience:
             head = await wire.read_head(RequestHead)
@@ -93,7 +93,7 @@ class Exchange:
         return False
 
     async def _answer(self, wire: Wire, head: RequestHead, patience: trio.CancelScope) -> None:
-        """``patience`` bounds the reading, and later the writing."""
+        """Reads a request's payload and writes the answer. ``patience`` bounds the reading, and later the writing."""
         if wait_s := self._received.spend(wire.peer, head.size_bytes):
             await trio.sleep(wait_s)
         sealed = await wire.read_exactly(head.size_bytes)

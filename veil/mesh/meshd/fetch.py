@@ -1,8 +1,9 @@
 """Downloads one blob in pieces from several peers at once, and writes and hashes it in order.
 
-Each source has its next piece asked for before the last has come, so that one alone fills the line; pieces that a source did
-not give go to another. A peer can lie about a piece, and only the whole content's hash tells: then everything is thrown away
-and each source asked alone, until one's whole content is right. What is written stays when the fetch is interrupted.
+The fetch asks each source for its next piece before the last has come, so that one source alone fills the line. Pieces that a
+source did not send are asked of another. A peer can lie about a piece, and only the hash of the whole content reveals that. The
+fetch then throws everything away and asks each source alone, until one sends the right content. What is written stays if the
+fetch is interrupted.
 """
 
 import heapq
@@ -23,25 +24,25 @@ from veil.types import Digest, PeerId
 SOURCES_AT_ONCE = 4
 
 AHEAD_MAX = 16
-"""Pieces that may be in memory, waiting for one before them."""
+"""How many pieces may be in memory while they wait for an earlier one."""
 
 HEDGE_S = 1.0
-"""A piece that holds the others up for so long is asked for from another source as well."""
+"""A piece that holds the others up for this long is asked for from another source as well."""
 
 Borrow = Callable[[PeerId], AbstractAsyncContextManager[Wire]]
 
 
 async def fetch(store: BlobStore, borrow: Borrow, digest: Digest, sources: Sequence[PeerId]) -> None:
-    """Keeps the content here.
+    """Downloads the content into ``store``.
 
-    Raises DigestMismatch if some gave other bytes and none the right ones, NotFound if no source gave all of it.
+    Raises DigestMismatch if some sources sent wrong bytes and none the right ones, NotFound if no source sent all of it.
     """
     together = _Attempt(borrow, digest, sources)
     try:
         await together.run(store)
         return
     except DigestMismatch as error:
-        wrong = error
+        mismatch = error
     for peer in together.gave if len(together.gave) > 1 or together.resumed else ():
         try:
             await _Attempt(borrow, digest, [peer]).run(store)
@@ -50,11 +51,11 @@ async def fetch(store: BlobStore, borrow: Borrow, digest: Digest, sources: Seque
             continue
     others = [peer for peer in sources if peer not in together.gave]
     if not others:
-        raise wrong
+        raise mismatch
     try:
         await fetch(store, borrow, digest, others)
     except NotFound:
-        raise wrong from None
+        raise mismatch from None
 
 
 class _NotNeeded(MeshUnavailable):
@@ -65,11 +66,11 @@ class _NotNeeded(MeshUnavailable):
 
 
 class _Attempt:
-    """One content, from some sources, to its end or theirs."""
+    """Downloads one content from some sources, until it is whole or no source is left."""
 
     def __init__(self, borrow: Borrow, digest: Digest, sources: Sequence[PeerId]) -> None:
         self.gave: list[PeerId] = []
-        """Who gave pieces that were written."""
+        """The sources that have sent pieces."""
         self.resumed = False
         self._borrow = borrow
         self._digest = digest
@@ -77,19 +78,19 @@ class _Attempt:
         self._failures: list[str] = []
         self._size_bytes: int | None = None
         self._offset = 0
-        """Everything before it is written."""
+        """Everything before this offset is written."""
         self._asked = 0
-        """Everything from here on was never asked for."""
-        self._returned: list[int] = []
-        """Pieces asked for and not given."""
-        self._early: dict[int, bytes] = {}
-        self._taking: set[trio.CancelScope] = set()
+        """Nothing from this offset on has been requested yet."""
+        self._to_retry: list[int] = []
+        """The offsets of pieces that were requested and not received, and have to be requested again."""
+        self._early_pieces: dict[int, bytes] = {}
+        self._read_scopes: set[trio.CancelScope] = set()
         self._fatal: OSError | LimitExceeded | None = None
         self._writing = trio.Lock()
         self._moved = trio.Event()
 
     async def run(self, store: BlobStore) -> None:
-        """Raises DigestMismatch, NotFound, LimitExceeded, OSError."""
+        """Downloads the content into ``store``. Raises DigestMismatch, NotFound, LimitExceeded, OSError."""
         with store.resume(self._digest) as receiving:
             await trio.to_thread.run_sync(receiving.catch_up)
             self._offset = self._asked = receiving.size_bytes
@@ -117,18 +118,21 @@ class _Attempt:
             asked: deque[int] = deque()
             try:
                 async with self._borrow(peer) as wire:
-                    await self._draw(wire, asked, receiving)
+                    await self._download_from(wire, asked, receiving)
             except (OSError, LimitExceeded) as error:
                 self._fatal = error
             except VeilError as error:
                 self._failures.append(f"{peer_id_text(peer)}: {error}")
             finally:
                 for offset in asked:
-                    heapq.heappush(self._returned, offset)
+                    heapq.heappush(self._to_retry, offset)
                 self._move()
 
-    async def _draw(self, wire: Wire, asked: deque[int], receiving: Receiving) -> None:
-        """All that ``wire`` can give, one piece asked for ahead. ``asked`` has what was asked for and not received."""
+    async def _download_from(self, wire: Wire, asked: deque[int], receiving: Receiving) -> None:
+        """Downloads all that ``wire`` can give, requesting one piece ahead.
+
+        ``asked`` has the offsets that are still outstanding.
+        """
         while not self._is_over():
             while len(asked) < 2 and (offset := self._next()) is not None:
                 asked.append(offset)
@@ -143,18 +147,18 @@ class _Attempt:
             raise _NotNeeded
 
     async def _wait(self) -> None:
-        """For news; a piece that holds up the others for too long is asked for once more."""
+        """Waits for progress. A piece that holds up the others for too long is queued to be requested once more."""
         before = self._offset
         with trio.move_on_after(HEDGE_S) as waiting:
             await self._moved.wait()
-        if waiting.cancelled_caught and self._offset == before and before not in self._returned:
-            heapq.heappush(self._returned, before)
+        if waiting.cancelled_caught and self._offset == before and before not in self._to_retry:
+            heapq.heappush(self._to_retry, before)
 
     def _next(self) -> int | None:
-        """The piece to ask for now, if any. How many there are is known from the first answer."""
-        while self._returned:
-            offset = heapq.heappop(self._returned)
-            if offset >= self._offset and offset not in self._early:
+        """Returns the offset of the piece to request now, if any. The first answer tells how many pieces there are."""
+        while self._to_retry:
+            offset = heapq.heappop(self._to_retry)
+            if offset >= self._offset and offset not in self._early_pieces:
                 return offset
         if self._size_bytes is None:
             limit = self._offset + 1
@@ -167,11 +171,11 @@ class _Attempt:
 
     async def _take(self, wire: Wire, offset: int) -> bytes:
         with trio.CancelScope() as scope:
-            self._taking.add(scope)
+            self._read_scopes.add(scope)
             try:
                 return await self._read(wire, offset)
             finally:
-                self._taking.discard(scope)
+                self._read_scopes.discard(scope)
         raise _NotNeeded
 
     async def _read(self, wire: Wire, offset: int) -> bytes:
@@ -192,13 +196,13 @@ class _Attempt:
     async def _keep(self, offset: int, piece: bytes, receiving: Receiving) -> None:
         """Writes what has become contiguous; in a thread, because hashing 1 MiB takes longer than a ping may."""
         if offset >= self._offset:
-            self._early[offset] = piece
+            self._early_pieces[offset] = piece
         async with self._writing:
-            while ready := self._early.pop(self._offset, b""):
+            while ready := self._early_pieces.pop(self._offset, b""):
                 await trio.to_thread.run_sync(receiving.write, ready)
                 self._offset += len(ready)
         if self._is_whole():
-            for scope in self._taking:
+            for scope in self._read_scopes:
                 scope.cancel()
         self._move()
 

@@ -28,35 +28,35 @@ from veil.wire.codec import decode
 logger = logging.getLogger(__name__)
 
 OUTBOX_MAX = 64
-"""Frames waiting for one peer; a peer that does not read loses the rest."""
+"""How many frames may wait for one peer. A peer that does not read loses the rest."""
 
 WRITE_TIMEOUT_S = 20.0
-"""For one frame, and for opening the stream if there is none."""
+"""How long one frame may take to write, including opening the stream if there is none."""
 
 FRAME_TIMEOUT_S = 30.0
-"""From the first byte of a frame to its last."""
+"""How long a frame may take from its first byte to its last."""
 
 COURTESY_S = 0.5
-"""How long the larger ID waits for the smaller to open the stream, who has the first word on a new connection."""
+"""How long the peer with the larger ID waits for the other to open the stream. That one speaks first on a new connection."""
 
 STREAMS_SERVED_MAX = 4
-"""Of one peer: it needs one, and for a moment another when the first breaks."""
+"""How many streams of one peer are served. It needs one, and for a moment another when the first breaks."""
 
 RECEIVED_BURST_BYTES = 4 * FRAME_MAX_BYTES
 RECEIVED_BYTES_PER_S = 1024 * 1024
-"""SWIM frames of one peer; one of 1,000 members sends a few a second. Beyond it the peer is read more slowly."""
+"""These limit the SWIM frames of one peer, which is read more slowly beyond them. One of 1,000 members sends a few a second."""
 
 FRAME_COST_BYTES = 4096
-"""A smaller frame counts for so much, because its handling costs more than its bytes: 256 frames a second."""
+"""A smaller frame counts for this much, because its handling costs more than its bytes: 256 frames a second."""
 
 PEERS_MAX = 4096
 
 LEAVE_S = 0.3
-"""How long the farewell has to get out."""
+"""How long meshd waits for its message that it leaves to get out."""
 
 
 class Heartbeat:
-    """One node's membership."""
+    """Runs the membership protocol for one node."""
 
     def __init__(
         self,
@@ -71,18 +71,18 @@ class Heartbeat:
         self._host = host
         self._me = signatory.peer_id
         self._on_change = on_change
-        # Unix time that never goes back, also when somebody sets the machine's clock.
+        # Unix time that never goes back, even if the machine's clock is set back.
         self._clock = clock
         self._offset_s = clock.now_s() - clock.monotonic_s()
         self.swim = Swim(preset=preset, signatory=signatory, rng=rng, now_s=self.now_s())
         self._outboxes: dict[PeerId, trio.MemorySendChannel[SwimFrame]] = {}
         self._wires: dict[PeerId, Wire] = {}
-        """On which frames go out; what comes on others is read as well."""
-        self._came: dict[PeerId, trio.Event] = {}
+        """The stream on which frames go out to each peer. Frames that arrive on other streams are read as well."""
+        self._stream_opened: dict[PeerId, trio.Event] = {}
         self._served: Counter[PeerId] = Counter()
         self._received: Buckets[PeerId] = Buckets(RECEIVED_BURST_BYTES, RECEIVED_BYTES_PER_S, PEERS_MAX, trio.current_time)
         self._resting = trio.CancelScope()
-        """Its deadline is the next tick."""
+        """The deadline of this scope is the next tick."""
         self._nursery: trio.Nursery | None = None
         host.serve(SWIM_PROTOCOL, self._on_stream)
 
@@ -105,7 +105,7 @@ class Heartbeat:
         return trio.current_time() + (self.swim.wake_s() or self.now_s()) - self.now_s()
 
     def carry_out(self, effects: list[Effect]) -> None:
-        """Sends the frames, tells the changes; the next tick may be due earlier than before."""
+        """Sends the frames, reports the changes, and sets the next tick, which may be due earlier than before."""
         self._carry(effects)
         self._resting.deadline = self._next_tick_s()
 
@@ -122,18 +122,18 @@ class Heartbeat:
         self.carry_out(self.swim.allow(peers, self.now_s(), organisations, small))
 
     def connection(self, peer: PeerId, connected: bool) -> None:
-        """A connection was made or ended."""
+        """Notes that a connection was made or has ended."""
         if connected:
             self.carry_out(self.swim.connected(peer, self.now_s()))
         else:
             self.carry_out(self.swim.disconnected(peer, self.now_s()))
 
     def unreachable(self, peer: PeerId) -> None:
-        """It was tried, in vain, to connect to ``peer``."""
+        """Notes that an attempt to connect to ``peer`` has failed."""
         self.swim.unreachable(peer)
 
     async def leave(self) -> None:
-        """Says farewell."""
+        """Tells the other members that this node leaves."""
         self.carry_out(self.swim.leave(self.now_s()))
         await trio.sleep(LEAVE_S)
 
@@ -162,8 +162,8 @@ class Heartbeat:
     async def _open(self, peer: PeerId) -> Wire:
         if self._me > peer:
             with trio.move_on_after(COURTESY_S):
-                await self._came.setdefault(peer, trio.Event()).wait()
-            self._came.pop(peer, None)
+                await self._stream_opened.setdefault(peer, trio.Event()).wait()
+            self._stream_opened.pop(peer, None)
             if peer in self._wires:
                 return self._wires[peer]
         wire = await self._host.open(peer, SWIM_PROTOCOL)
@@ -182,9 +182,9 @@ class Heartbeat:
             return
         self._served[wire.peer] += 1
         try:
-            # The peer had none, or its own broke: one from here may be as broken, and nobody has noticed yet.
+            # The peer had no stream, or its own broke. One from here may be broken too, without this node having noticed yet.
             self._wires[wire.peer] = wire
-            self._came.pop(wire.peer, trio.Event()).set()
+            self._stream_opened.pop(wire.peer, trio.Event()).set()
             await self._read_all(wire)
         finally:
             self._served[wire.peer] -= 1

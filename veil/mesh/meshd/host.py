@@ -1,10 +1,10 @@
-"""The libp2p host: TCP, Noise and yamux, nothing else, for registered peers only.
+"""Runs the libp2p host, with only TCP, Noise and yamux, and for registered peers only.
 
-The stock host also accepts /plaintext and secio, with which anybody who knows a public key can pass for its owner. And its
-connection gate knows only IP addresses, so registration is checked here, right after the Noise handshake has proved the
-peer ID and before a muxer exists, and again for each stream, because a peer can be struck off while it connects. How many
-handshakes an address may cause is :mod:`veil.mesh.meshd.handshake_limit`'s; what a peer's connection may hold,
-:mod:`veil.mesh.meshd.muxer`'s.
+The stock host also accepts /plaintext and secio, with which an attacker who knows a public key can pass for its owner. And its
+connection gate knows only IP addresses, so registration is checked here, right after the Noise handshake has proved the peer ID
+and before a muxer exists, and again for each stream, because a peer can be struck off while it connects.
+:mod:`veil.mesh.meshd.handshake_limit` limits how many handshakes an address may cause, and :mod:`veil.mesh.meshd.muxer` what a
+peer's connection may hold.
 """
 
 import time
@@ -48,21 +48,27 @@ from veil.settings.groups import MeshLimits
 from veil.types import PeerId, Secret
 
 HANDSHAKE_TIMEOUT_S = 10.0
-"""Noise and yamux; 30 ms on loopback, seconds when a hundred nodes start on one machine."""
+"""How long Noise and yamux may take: 30 ms on loopback, but seconds when a hundred nodes start on one machine."""
 
 STREAM_OPEN_TIMEOUT_S = 15.0
-"""Two round trips; as for a dial, one that is given up too early is begun again and costs both ends more."""
+"""How long the two round trips of opening a stream may take. Giving up too early costs both ends more, as with a dial."""
 
 IDS_KEPT = 8192
-"""Peer IDs whose other form is remembered: base58 is slow, and libp2p's own form is compared with ours at each event."""
+"""How many conversions of peer IDs are cached: base58 is slow, and libp2p's form is compared with ours at each event."""
 
 CONNECTIONS_MAX = 1_000_000
-"""libp2p 0.8.1 takes an inbound slot for each connection ever accepted and gives it back when the host ends, not when the
-connection does: a low number would in time refuse everybody. Who may connect is decided by the gate."""
+"""This limit is high on purpose; the gate decides which peers may connect.
+
+libp2p 0.8.1 takes an inbound slot for each connection ever accepted, and gives it back when the host ends, not when the
+connection does. A low number would in time refuse every peer.
+"""
 
 STREAMS_MAX = 1_000_000
-"""Of all connections together. Each has its own bounds, and a node keeps streams to each peer that it asks: at libp2p's 10,000
-the next one would wait for another's end."""
+"""How many streams all connections may have together.
+
+Each connection has its own bounds, and a node keeps streams to each peer that it asks. At libp2p's 10,000 the next stream would
+wait for another's end.
+"""
 
 Allowed = Callable[[PeerId], bool]
 StreamHandler = Callable[[Wire], Awaitable[None]]
@@ -73,7 +79,7 @@ class _NotRegistered(BaseLibp2pError):
 
 
 class GatedNoise(NoiseTransport):
-    """Noise that lets only registered peers through."""
+    """Secures connections by Noise, and lets only registered peers through."""
 
     allowed: Allowed
     handshakes: HandshakeLimit
@@ -116,7 +122,7 @@ class _HandshakeGate(ConnectionGate):
 
 
 class _ConnectionEvents(INotifee):
-    """Tells when a peer's first connection is made and its last one ends."""
+    """Tells the host when a peer's connection is made or ends."""
 
     def __init__(self, host: "Host") -> None:
         self._host = host
@@ -141,7 +147,7 @@ class _ConnectionEvents(INotifee):
 
 
 class Host:
-    """One node's end of the mesh. Peers that ``allowed`` denies cannot connect, be dialled or open a stream.
+    """Provides one node's end of the mesh. Peers that ``allowed`` denies cannot connect, be dialled or open a stream.
 
     Raises ConfigInvalid where another libp2p is installed than the one it was made for.
     """
@@ -155,20 +161,22 @@ class Host:
         if limits is not None:
             BoundedYamux.limits = limits
         self.local = True
-        """Whether the whole cluster is on this machine; elsewhere no name leads back to it."""
+        """True if the whole cluster is on this machine. Otherwise the host dials no name that leads back to this machine."""
         self.on_connection: Callable[[PeerId, bool], None] = lambda peer, connected: None
-        """Called with False when a peer is not connected any more, and with True when it is. True may come twice: one that
-        starts again can be back before its last connection was seen to end."""
+        """The host calls this with True when a peer is connected, and with False when its last connection has ended.
+
+        True may come twice: a peer that restarts can be back before its last connection was seen to end.
+        """
         self._allowed = allowed
         self._capture = capture
         self._newest: dict[PeerId, Any] = {}
-        """The connection of each peer that was told of last."""
-        self._came = trio.Event()
-        """Set when the next peer is connected."""
+        """The connection of each peer that was last reported to ``on_connection``."""
+        self._peer_connected = trio.Event()
+        """This event is set when the next peer is connected."""
         self._changed: dict[PeerId, trio.Event] = {}
-        """Set when a connection with that peer comes or goes."""
+        """A peer's event is set when a connection with it comes or goes."""
         self._relayed: set[PeerId] = set()
-        """Who was reached over a neighbour; a direct connection may have come since."""
+        """The peers that were reached over a neighbour. A direct connection may have come since."""
         self._host = new_host(
             key_pair=keys,
             sec_opt={NOISE: self.noise},
@@ -194,14 +202,14 @@ class Host:
                 enable_rate_limiting=False,
             ),
         )
-        # libp2p asks whoever connects for all about itself, both ways: as much work again as the handshake. The registry says
-        # it all; who asks this node is answered.
+        # libp2p asks each connecting peer to identify itself, both ways: as much work again as the handshake. The registry has
+        # all of that. This node still answers peers that ask.
         setattr(self._host, "_should_identify_peer", lambda peer_id: False)  # noqa: B010 (it is private)
         network: Any = self._host.get_network()
         self._network = network
         self._network.connection_gate = _HandshakeGate(self.handshakes)
-        # It would dial whomever it has an address of, up to the middle between the watermarks, the revoked as well.
-        setattr(self._network.auto_connector, "maybe_connect", _nobody)  # noqa: B010 (it is a method)
+        # It would dial every peer that it has an address of, revoked ones too, up to the middle between the watermarks.
+        setattr(self._network.auto_connector, "maybe_connect", _connect_to_none)  # noqa: B010 (it is a method)
         setattr(self._network, "_select_connection", _newest)  # noqa: B010 (it is a method)
         self._network.retry_config = RetryConfig(max_retries=0)
         self._network.register_notifee(_ConnectionEvents(self))
@@ -227,11 +235,14 @@ class Host:
         return running()
 
     def addresses(self) -> list[str]:
-        """The multiaddrs bound, without the /p2p part."""
+        """Returns the bound multiaddrs, without the /p2p part."""
         return [str(address) for address in self._host.get_transport_addrs()]
 
     def discovery(self, service: str, addresses: Sequence[str]) -> MDNSDiscovery:
-        """mDNS that says ``addresses``; blocks while it looks for network interfaces. The caller starts and stops it."""
+        """Returns an mDNS discovery that announces ``addresses``, for the caller to start and stop.
+
+        Blocks while it finds interfaces.
+        """
         peer = self._host.get_id()
         port = int(self.addresses()[0].rsplit("/", 1)[1])
         announced = [f"{address}/p2p/{peer}" for address in addresses]
@@ -250,39 +261,41 @@ class Host:
         self._host.set_stream_handler(TProtocol(protocol), on_stream)
 
     def _open(self, peer: PeerId) -> list[Any]:
-        """The connections with ``peer``, in the order in which they were made. libp2p lists those that are ending as well."""
-        return [one for one in self._network.get_connections(_id_of(peer)) if not one.is_closed]
+        """Returns the open connections with ``peer``, the oldest first. libp2p also lists those that are ending."""
+        return [connection for connection in self._network.get_connections(_id_of(peer)) if not connection.is_closed]
 
     def addresses_of(self, peer: PeerId) -> list[str]:
-        """The IP addresses at the other ends of its connections, without those over a neighbour."""
-        direct = [one for one in self._open(peer) if one.get_connection_type() is ConnectionType.DIRECT]
-        remotes = [one.muxed_conn.secured_conn.get_remote_address() for one in direct]
+        """Returns the IP addresses at the other ends of the peer's direct connections."""
+        direct = [connection for connection in self._open(peer) if connection.get_connection_type() is ConnectionType.DIRECT]
+        remotes = [connection.muxed_conn.secured_conn.get_remote_address() for connection in direct]
         return list(dict.fromkeys(str(remote[0]) for remote in remotes if remote is not None))
 
     def connected(self, peer: PeerId) -> bool:
-        """As it is now; :attr:`on_connection` tells of it a moment later."""
+        """True if ``peer`` is connected now. :attr:`on_connection` reports that a moment later."""
         return bool(self._open(peer))
 
     def neighbours(self) -> list[PeerId]:
-        """Who is connected without anybody between."""
+        """Returns the peers that are connected directly."""
         return [peer for peer in self._newest if self.is_neighbour(peer)]
 
     def is_neighbour(self, peer: PeerId) -> bool:
-        """Whether nobody is between this node and ``peer``, who is connected."""
-        return peer not in self._relayed or any(one.get_connection_type() is ConnectionType.DIRECT for one in self._open(peer))
+        """True if ``peer``, which is connected, has a direct connection with this node."""
+        return peer not in self._relayed or any(
+            connection.get_connection_type() is ConnectionType.DIRECT for connection in self._open(peer)
+        )
 
     def is_relayed(self, peer: PeerId) -> bool:
         """True if ``peer`` is connected, and new streams to it would pass through a neighbour."""
-        return any(one.get_connection_type() is ConnectionType.RELAYED for one in self._open(peer)[-1:])
+        return any(connection.get_connection_type() is ConnectionType.RELAYED for connection in self._open(peer)[-1:])
 
     def is_current(self, wire: Wire) -> bool:
-        """Whether its connection is open, and its peer has made no other since the stream began.
+        """True if the stream's connection is open, and its peer has made no other since the stream began.
 
         Peers that dial each other at once have two connections, and each may take another for the newer one.
         """
         connections = self._open(wire.peer)
-        others = [one for one in connections if one.muxed_conn is not wire.connection]
-        return len(others) < len(connections) and all(one in wire.beside for one in others)
+        others = [connection for connection in connections if connection.muxed_conn is not wire.connection]
+        return len(others) < len(connections) and all(connection in wire.beside for connection in others)
 
     async def until_replaced(self, wire: Wire) -> None:
         """Returns when :meth:`is_current` no longer holds."""
@@ -290,21 +303,21 @@ class Host:
             await self._changed.setdefault(wire.peer, trio.Event()).wait()
 
     def allows(self, peer: PeerId) -> bool:
-        """Whether ``peer`` is registered."""
+        """True if ``peer`` is registered."""
         return self._allowed(peer)
 
     async def until_connected(self, peer: PeerId) -> None:
         while not self.connected(peer):
-            await self._came.wait()
+            await self._peer_connected.wait()
 
     def connections(self) -> int:
-        """How many peers are connected."""
+        """Returns how many peers are connected."""
         return len(self._newest)
 
     async def dial(self, peer: PeerId, *addresses: str) -> None:
         """Connects to ``peer`` at the first of ``addresses`` where it answers. Others wrote them, and they may be anything.
 
-        Raises MeshUnavailable with what became of each.
+        Raises MeshUnavailable with the reason for each.
         """
         places, reasons = [], []
         for text in addresses:
@@ -329,8 +342,10 @@ class Host:
         raise MeshUnavailable(f"{peer_id_text(peer)}: {'; '.join(reasons) or 'no known address'}")
 
     async def answers(self, peer: PeerId, address: str) -> str:
-        """At which IP address it is ``peer`` that answers at ``address``; empty for none. The connection ends with Noise's
-        handshake."""
+        """Returns the IP address at which ``peer`` answers a dial of ``address``; empty if it does not.
+
+        The connection ends after Noise's handshake.
+        """
         try:
             _, stream = await first_to_answer([parse_place(address)], away=not self.local)
             ip = str(stream.socket.getpeername()[0])
@@ -360,7 +375,7 @@ class Host:
             raise
 
     async def _greet(self, peer: PeerId, connection: RawConnection) -> None:
-        """Noise and yamux over a new connection. Raises whatever libp2p does."""
+        """Sets up Noise and yamux over a new connection. Raises whatever libp2p does."""
         try:
             with trio.fail_after(HANDSHAKE_TIMEOUT_S):
                 await self._network.upgrade_outbound_raw_conn(connection, _id_of(peer))
@@ -369,7 +384,7 @@ class Host:
         self.notice(_id_of(peer))
 
     async def open(self, peer: PeerId, protocol: str) -> Wire:
-        """A new stream over an existing connection. Raises MeshUnavailable or DeadlineExceeded."""
+        """Returns a new stream over an existing connection. Raises MeshUnavailable or DeadlineExceeded."""
         if not self._allowed(peer) or not self.connected(peer):
             raise MeshUnavailable(f"{peer_id_text(peer)} is not connected")
         try:
@@ -388,7 +403,7 @@ class Host:
         self.notice(_id_of(peer))
 
     def notice(self, peer_id: ID) -> None:
-        """Compares what was told of a peer's connection with what is."""
+        """Compares a peer's connection with the one that was reported last, and reports a change."""
         peer = _peer_of(peer_id)
         if peer is None:
             return
@@ -396,25 +411,28 @@ class Host:
         *earlier, newest = self._open(peer) or [None]
         if newest is self._newest.get(peer):
             return
-        for one in earlier if self._network.manager.is_running else ():
-            self._network.manager.run_task(one.muxed_conn.examine)
+        for connection in earlier if self._network.manager.is_running else ():
+            self._network.manager.run_task(connection.muxed_conn.examine)
         if newest is None:
             del self._newest[peer]
             self._relayed.discard(peer)
         else:
             self._newest[peer] = newest
-            self._came.set()
-            self._came = trio.Event()
+            self._peer_connected.set()
+            self._peer_connected = trio.Event()
         self.on_connection(peer, newest is not None)
 
 
 def _newest(connections: Sequence[Any], peer_id: ID) -> Any:
-    """The one for new streams. libp2p takes that with the most streams; but who dials again has lost it, or soon will."""
+    """Chooses the connection for new streams: the newest.
+
+    libp2p takes the one with the most streams, but a peer that dials again has lost that one, or soon will.
+    """
     return connections[-1]
 
 
-async def _nobody() -> None:
-    """Whom libp2p shall connect to by itself."""
+async def _connect_to_none() -> None:
+    """Does nothing, in place of libp2p's automatic connections."""
 
 
 @lru_cache(IDS_KEPT)
@@ -424,7 +442,7 @@ def _id_of(peer: PeerId) -> ID:
 
 @lru_cache(IDS_KEPT)
 def _peer_of(peer_id: ID) -> PeerId | None:
-    """None for a key that is not Ed25519: no such peer is ever registered."""
+    """Returns the peer for libp2p's ID; None for a key that is not Ed25519, which no registered peer has."""
     try:
         return parse_peer_id(str(peer_id))
     except ConfigInvalid:

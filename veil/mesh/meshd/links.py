@@ -1,11 +1,11 @@
 """Keeps a connection to every registered peer. It dials a few at once, which report on all, and the rest gradually.
 
-A connection is 25 ms of CPU, both ends together, and a hundred nodes that start at the same time have 4,950 to make. Made as fast
-as they can be, pings come too late, and everybody suspects everybody.
+A connection is 25 ms of CPU, both ends together, and a hundred nodes that start at the same time have 4,950 to make. If they are
+made as fast as possible, pings come too late, and all members suspect each other.
 
 Of two peers the one with the smaller ID dials at once and the other a moment later, if it still has to: so there is one
-connection, not two. A peer that cannot be reached is tried again with growing, jittered pauses for as long as it is
-registered. Who asks for it hears how an attempt ended that began after the question: a peer may be back at any moment.
+connection, not two. A peer that cannot be reached is tried again with growing, jittered pauses for as long as it is registered. A
+caller that asks for it gets the result of an attempt that began after its call, because a peer may be back at any moment.
 """
 
 import contextlib
@@ -22,50 +22,59 @@ from veil.types import PeerId
 
 COURTESY_S = 0.5
 COURTESY_PER_PEER_S = 0.05
-"""How long the larger ID waits for the smaller to dial, who may have all others to dial as well."""
+"""How long the peer with the larger ID waits for the other to dial, which may have all others to dial as well."""
 
 RETRY_MIN_S = 0.2
 RETRY_MAX_S = 5.0
 
 ASKED_AGAIN_SHARE = 10.0
 ASKED_AGAIN_MAX_S = 1.0
-"""Who asks for a peer that was tried in vain waits for so many times as long as that took: one request after the other may want
-it."""
+"""After a failed attempt, a request for the peer waits this many times as long as the attempt took, up to the maximum.
+
+Many requests in a row may want that peer.
+"""
 
 SETTLED_S = 2.0
 """A connection that ends sooner was refused by the other side, and counts as a failed dial."""
 
 DIALS_AT_ONCE = 2
-"""First meetings. When everybody dials everybody, more at once only take longer each, until all of them are over their time and
-begin again."""
+"""How many first connections are dialled at a time.
+
+When all nodes dial all others, more at once only take longer each, until all of them time out and begin again.
+"""
 
 MENDED_AT_ONCE = 4
-"""Connections that broke; those of peers that are gone without a word take ANSWER_TIMEOUT_S each."""
+"""How many broken connections are dialled again at a time. A peer that has vanished takes ANSWER_TIMEOUT_S."""
 
 FIRST = 2
-"""So many connections are made without a pause: who joins is known to all through one."""
+"""This many connections are made without a pause: one is enough to make a joining node known to all."""
 
 FEW = 8
 FEW_SHARE = 10.0
-"""Then after each dial a pause of so many dials: the busier the machines, the longer both. With eight each, a thousand
-members are in one piece whoever ends, and more than k can accuse."""
+"""Up to FEW connections, each dial is followed by a pause of FEW_SHARE times its own length.
+
+The busier the machines, the longer both. With eight connections each, a thousand members stay connected whichever one ends, and
+more than k can accuse.
+"""
 
 DIRECT_FIRST_S, DIRECT_GROWTH, DIRECT_AGAIN_S = 1.0, 4.0, 300.0
-"""The first pause, its growth and the longest pause between dials of a peer that is reached over a neighbour. Often the peer
-was only starting, and had not yet read the registry or opened its port; behind NAT it stays so."""
+"""The first pause, its growth and the longest pause between dials of a peer that is reached over a neighbour.
+
+Often the peer was only starting, and had not yet read the registry or opened its port; a peer behind NAT stays unreachable.
+"""
 
 PAUSE_S = 30.0
-"""After each dial when there are so many: the others are met in time, two each PAUSE_S."""
+"""The pause after each dial beyond FEW connections. The other peers are met in time, two in each PAUSE_S."""
 
 
 class _Attempt:
-    """To reach one peer, for all who want it."""
+    """Holds one attempt to reach a peer, which all callers that want the peer share."""
 
     def __init__(self) -> None:
         self.began_s = trio.current_time()
         self.over = trio.Event()
         self.next_s = self.began_s
-        """Once it is over: when the peer may be tried again for those who ask."""
+        """When a request may try the peer again, once this attempt is over."""
         self.reason = "the connection ended at once"
 
     def end(self) -> None:
@@ -79,7 +88,7 @@ async def _alone(peer: PeerId) -> None:
 
 
 class PeerLinks:
-    """Dials; hears from the host when connections come and go."""
+    """Dials peers. The host tells it when connections come and go."""
 
     def __init__(self, host: Host, me: PeerId, rng: random.Random) -> None:
         self._host = host
@@ -90,19 +99,19 @@ class PeerLinks:
         self._keepers: dict[PeerId, trio.CancelScope] = {}
         self._changed: dict[PeerId, trio.Event] = {}
         self._attempts: dict[PeerId, _Attempt] = {}
-        """Those that are under way, and of each peer the newest that failed."""
+        """The attempts that are under way, and each peer's newest failed one."""
         self._nursery: trio.Nursery | None = None
         self.bring: Callable[[PeerId], Awaitable[None]] = _alone
-        """Connects over a neighbour to a peer that cannot be dialled, or raises MeshUnavailable."""
+        """This function connects over a neighbour to a peer that cannot be dialled, or raises MeshUnavailable."""
         self._brought: set[PeerId] = set()
-        """Who could not be dialled the last time and was brought."""
+        """The peers that could not be dialled the last time, and were connected with a neighbour's help."""
         self.on_unreachable: Callable[[PeerId], None] = lambda peer: None
-        """Called when a peer could not be reached."""
+        """This function is called when a peer could not be reached."""
         self._mending = trio.CapacityLimiter(MENDED_AT_ONCE)  # noqa: TID251 - this node's own dials of members
         self._turns = trio.CapacityLimiter(DIALS_AT_ONCE)  # noqa: TID251 - this node's own dials of members
 
     def noticed(self, peer: PeerId) -> None:
-        """The host saw a connection with ``peer`` come or go."""
+        """Notes that the host saw a connection with ``peer`` come or go."""
         self._changed.pop(peer, trio.Event()).set()
         if self._host.connected(peer) and peer in self._attempts:
             self._attempts.pop(peer).end()
@@ -110,7 +119,10 @@ class PeerLinks:
     def set_peers(
         self, addresses: Mapping[PeerId, Sequence[str]], nursery: trio.Nursery, *, on_demand: Collection[PeerId] = ()
     ) -> None:
-        """Keeps connections to exactly these, and cuts off the others. Peers ``on_demand`` are dialled only for a request."""
+        """Keeps connections to exactly these peers, and cuts off the others.
+
+        Peers ``on_demand`` are dialled only for a request.
+        """
         self._nursery = nursery
         gone = self._addresses.keys() - addresses.keys()
         before, self._addresses = self._addresses, {peer: tuple(texts) for peer, texts in addresses.items()}
@@ -129,17 +141,17 @@ class PeerLinks:
             nursery.start_soon(self._keep, peer, self._keepers[peer])
 
     def registered(self, peer: PeerId) -> tuple[str, ...]:
-        """The addresses that the registry has of ``peer``."""
+        """Returns the addresses that the registry has of ``peer``."""
         return self._addresses.get(peer, ())
 
     def hint(self, peer: PeerId, addresses: Sequence[str]) -> None:
-        """Somebody says that ``peer`` is there: tried after its registered addresses, if it is registered."""
+        """Notes unverified addresses of a registered ``peer``. They are tried after its registered ones."""
         if peer in self._addresses and self._hints.get(peer) != tuple(addresses):
             self._hints[peer] = tuple(addresses)
             self.noticed(peer)
 
     async def connect(self, peer: PeerId) -> None:
-        """Returns once ``peer`` is connected; waits for nobody else's connection. Raises MeshUnavailable."""
+        """Returns once ``peer`` is connected; it waits for no other peer's connection. Raises MeshUnavailable."""
         asked_s = trio.current_time()
         while not self._host.connected(peer):
             last = self._attempts.get(peer)
@@ -150,7 +162,7 @@ class PeerLinks:
                 await self._attempt(peer, asked_s)
 
     async def _attempt(self, peer: PeerId, asked_s: float = -math.inf) -> None:
-        """The one that is under way, or a new one. It goes on when whoever began it stops waiting.
+        """Waits for the attempt that is under way, or starts one. The attempt continues even if its caller stops waiting.
 
         Raises MeshUnavailable if it failed and began after ``asked_s``.
         """
@@ -180,7 +192,7 @@ class PeerLinks:
             attempt.end()
 
     async def dial(self, peer: PeerId) -> None:
-        """A connection of its own to ``peer``, with nobody between. Raises MeshUnavailable."""
+        """Makes a direct connection to ``peer``. Raises MeshUnavailable."""
         await self._host.dial(peer, *dict.fromkeys((*self._addresses.get(peer, ()), *self._hints.get(peer, ()))))
 
     async def _bring(self, peer: PeerId) -> None:
@@ -201,7 +213,7 @@ class PeerLinks:
                     if trio.current_time() - began_s > SETTLED_S:
                         pause_s, met = RETRY_MIN_S, True
                 except MeshUnavailable:
-                    # The reason is given to whoever asks for the peer; here it is tried again.
+                    # A caller that asks for the peer gets the reason. This task only tries again.
                     self.on_unreachable(peer)
                 with trio.move_on_after(pause_s * self._rng.uniform(0.5, 1.5)):
                     await self._until_changed(peer)
@@ -216,9 +228,11 @@ class PeerLinks:
             try:
                 await self._attempt(peer)
             finally:
-                met = self._host.connections()
-                if met > FIRST:
-                    await trio.sleep(PAUSE_S if met > FEW else min(PAUSE_S, FEW_SHARE * (trio.current_time() - began_s)))
+                connected_count = self._host.connections()
+                if connected_count > FIRST:
+                    await trio.sleep(
+                        PAUSE_S if connected_count > FEW else min(PAUSE_S, FEW_SHARE * (trio.current_time() - began_s))
+                    )
 
     async def _mend(self, peer: PeerId) -> None:
         """Makes a connection again, before others that were never made: its absence looks like a death."""

@@ -1,7 +1,8 @@
 """Finds peers on the same network segment by mDNS: for development, where addresses change faster than blocks come.
 
-Whoever answers may say what it likes. What is heard is one more address to try for a peer that the registry has; Noise proves
-who is there. Every cluster has a service of its own, so that others are not heard at all. zeroconf runs in threads.
+Any host that answers may say what it likes. So an answer only adds an address to try for a peer that the registry has, and Noise
+proves which peer is there. Every cluster has a service name of its own, so that other clusters are not heard at all. zeroconf
+runs in threads.
 """
 
 import logging
@@ -20,7 +21,7 @@ from veil.types import ClusterId, PeerId
 logger = logging.getLogger(__name__)
 
 ADDRESSES_MAX = 4
-"""Of one peer's; what else it says is not tried."""
+"""How many of the addresses that one peer announces are tried."""
 
 Heard = Callable[[PeerId, Sequence[str]], None]
 
@@ -29,26 +30,26 @@ class Neighbours:
     """Announces this host and hears of others."""
 
     def __init__(self, host: Host, cluster: ClusterId, heard: Heard, addresses: Callable[[], Sequence[str]]) -> None:
-        """``addresses``: what others are told of this node."""
+        """``addresses`` returns the addresses that this node publishes."""
         self._host = host
         self._service = f"_veil-{cluster.hex()[:8]}._udp.local."
         self._heard = heard
         self._addresses = addresses
 
     async def run(self) -> None:
-        """Until cancelled; the host must be listening. Where there is no multicast, it says so and ends."""
+        """Runs until it is cancelled; the host must be listening. Without multicast it logs a warning and ends."""
         token = trio.lowlevel.current_trio_token()
 
-        def found(info: Any) -> None:
+        def on_discovered(info: Any) -> None:
             token.run_sync_soon(self._hear, str(info.peer_id), [str(address) for address in info.addrs])
 
-        peerDiscovery.register_peer_discovered_handler(found)
+        peerDiscovery.register_peer_discovered_handler(on_discovered)
         try:
             await self._announce()
         except (OSError, zeroconf.Error) as error:
             logger.warning("peers cannot be discovered by multicast: %s", error)
         finally:
-            peerDiscovery.unregister_peer_discovered_handler(found)
+            peerDiscovery.unregister_peer_discovered_handler(on_discovered)
 
     async def _announce(self) -> None:
         addresses = self._addresses()

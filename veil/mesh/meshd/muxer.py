@@ -41,19 +41,19 @@ from veil.settings.groups import MeshLimits
 logger = logging.getLogger(__name__)
 
 LIBP2P_VERSION = "0.8.1"
-"""Whose private methods are replaced here and in :mod:`veil.mesh.meshd.host`."""
+"""The version of libp2p whose private methods are replaced here and in :mod:`veil.mesh.meshd.host`."""
 
 WINDOW_BYTES = 2 * 1024 * 1024
-"""What a peer may send on a stream before it hears that some was read: a piece of a blob and the next."""
+"""How much a peer may send on a stream before it hears that some was read: a piece of a blob and the next."""
 
 FRAME_MAX_BYTES = 65_519
-"""A frame with its header: the most that one Noise message holds besides its tag."""
+"""The size of the largest frame with its header: the most that one Noise message holds besides its tag."""
 
 DATA_TIMEOUT_S = 30.0
-"""From a frame's header to its last byte; libp2p's figure."""
+"""How long a frame may take from its header to its last byte; libp2p's figure."""
 
 WRITE_TIMEOUT_S = 10.0
-"""A connection that takes no byte for so long is over."""
+"""A connection that accepts no byte for this long is ended."""
 
 ECHO_TIMEOUT_S = 10.0
 """How long a peer that has made another connection may take to answer on one that it had before."""
@@ -63,10 +63,10 @@ UNREAD_CHECK_BYTES = 1024 * 1024
 
 
 class BoundedYamux(Yamux):
-    """One connection's streams."""
+    """Multiplexes the streams of one connection, within limits."""
 
     limits = MeshLimits()
-    """Of this process: libp2p makes the instances, and knows nothing of whose host they are."""
+    """The limits hold for the whole process, because libp2p makes the instances and does not tell them their host."""
 
     streams_lock: Any
     _write_lock: Any
@@ -76,12 +76,12 @@ class BoundedYamux(Yamux):
         super().__init__(*args, **options)
         self.streams_lock, self._write_lock = QuickLock(), QuickLock()
         self._later, self._due = trio.open_memory_channel[tuple[bytes, YamuxStream | None]](math.inf)
-        """Frames that nobody waits for, and the stream that ends with each."""
+        """The frames that no task waits for, each with the stream that ends with it."""
         self._reader: trio.lowlevel.Task | None = None
         self._examined = False
 
     async def _measure_rtt_loop(self) -> None:
-        """Writes what nobody waits for, for as long as the connection lives.
+        """Writes the frames that no task waits for, for as long as the connection lives.
 
         libp2p has its pings here: with 30 peers they would cost as much as membership, and are only to size windows.
         """
@@ -94,8 +94,8 @@ class BoundedYamux(Yamux):
     async def examine(self) -> None:
         """Ends the connection if the peer does not answer on it.
 
-        A peer that lost its power has forgotten it, and the router of one may have another address. Exchanges there would wait
-        until their deadlines, and hold up those that come after them.
+        A peer that lost its power has forgotten the connection, and a peer's router may have changed its address. Exchanges on it
+        would wait until their deadlines, and hold up those that come after them.
         """
         if self._examined:
             return
@@ -112,10 +112,10 @@ class BoundedYamux(Yamux):
         await super().handle_incoming()
 
     async def _write_frame(self, data: bytes) -> None:
-        """All of ``data`` or, if the caller is cancelled while it waits for others' frames, nothing.
+        """Writes all of ``data`` or, if the caller is cancelled while it waits for others' frames, nothing.
 
-        libp2p's can be cancelled once Noise has counted the message and before TCP has all of it, and then the other end can
-        decrypt nothing any more: each expired deadline would cost a connection, and a busy node all of them.
+        libp2p's method can be cancelled once Noise has counted the message and before TCP has all of it, and then the other end
+        can decrypt nothing any more: each expired deadline would cost a connection, and a busy node all of them.
 
         The task that reads the connection leaves its answers for later. If it waited until the peer takes them, two nodes that
         send each other much would both wait, and neither read.
@@ -132,7 +132,7 @@ class BoundedYamux(Yamux):
         await trio.lowlevel.checkpoint_if_cancelled()
 
     async def read_stream(self, stream_id: int, n: int = -1) -> bytes:
-        """Up to ``n`` bytes. It needs no lock, because nothing is awaited between a look at the buffer and its change."""
+        """Returns up to ``n`` bytes. It needs no lock, because nothing is awaited between a look at the buffer and its change."""
         stream = self.streams.get(stream_id)
         while stream is not None and n > 0 and not (stream.closed or stream.recv_closed or stream.reset_received):
             if buffer := self.stream_buffers[stream_id]:
@@ -145,7 +145,7 @@ class BoundedYamux(Yamux):
         return await super().read_stream(stream_id, n)
 
     async def open_stream(self) -> Any:
-        """A new stream, or nothing of it when the caller is cancelled."""
+        """Returns a new stream. If the caller is cancelled, nothing of the stream remains."""
         await self.stream_backlog_semaphore.acquire()
         stream = YamuxStream(self.next_stream_id, self, True)
         stream._owns_backlog_slot = True
@@ -172,22 +172,22 @@ class BoundedYamux(Yamux):
         self._later.send_nowait((_control_frame(stream, yamux.FLAG_RST), stream))
 
     def _finalize_stream_locked(self, stream: YamuxStream, *, fully_closed: bool) -> None:
-        """What came on a stream before it was reset is read by nobody: libp2p's would keep it for a minute and more."""
+        """Also drops the unread bytes of a stream that was reset. libp2p would keep them for a minute and more."""
         if stream.reset_received and stream.stream_id in self.stream_buffers:
             self.stream_buffers[stream.stream_id].clear()
         super()._finalize_stream_locked(stream, fully_closed=fully_closed)
 
     def _sweep_stale_streams(self, now: float | None = None) -> int:
-        """Removes the events as well that readers of ended streams left."""
+        """Also removes the events that readers of ended streams have left."""
         for stream_id in self.stream_events.keys() - self.streams.keys():
             del self.stream_events[stream_id]
         return super()._sweep_stale_streams(now)
 
     async def accept_stream(self) -> Any:
-        """The next stream that is within the limit; the others are reset."""
+        """Returns the next stream that is within the limit, and resets the others."""
         while True:
             stream: Any = await super().accept_stream()
-            if sum(not one.is_initiator for one in list(self.streams.values())) <= self.limits.streams:
+            if sum(not other.is_initiator for other in list(self.streams.values())) <= self.limits.streams:
                 stream.target_recv_window = WINDOW_BYTES
                 return stream
             await stream.reset()
@@ -222,22 +222,24 @@ def _control_frame(stream: YamuxStream, flag: int) -> bytes:
 
 
 async def _reset(stream: YamuxStream) -> None:
-    """Ends it without waiting for the connection: libp2p's tells the peer nothing when the caller's patience ends first."""
+    """Ends a stream without waiting for the connection. libp2p's method tells the peer nothing if the caller times out first."""
     connection: Any = stream.conn
     if not stream.reset_received:
         connection.give_up(stream)
 
 
 async def _new_stream(connection: SwarmConn) -> Any:
-    """A stream that the caller has to end: libp2p's is lost when the caller is cancelled a moment after it was opened."""
+    """Returns a stream that the caller has to end. libp2p's method loses it if the caller is cancelled just after the opening."""
     stream = await connection.muxed_conn.open_stream()
     with trio.CancelScope(shield=True):
         return await connection._add_stream(stream)
 
 
 async def _credit(stream: YamuxStream, *, bytes_read: int = 0) -> None:
-    """Gives the peer back what it may send, once half of the window is used: libp2p's gives it with each read of a small message,
-    which costs as much as the message."""
+    """Gives the peer new credit once half of the window is used.
+
+    libp2p's method gives it with each read of a small message, which costs as much as the message.
+    """
     buffered = len(stream.conn.stream_buffers.get(stream.stream_id, b""))
     missing = stream.target_recv_window - stream.recv_window - buffered
     if missing >= stream.target_recv_window // 2:

@@ -10,7 +10,7 @@ from veil.mesh.meshd.wire import Wire
 from veil.mesh.ports import RATE_MIN_BYTES_PER_S
 
 STALL_TIMEOUT_S = 10.0
-"""A transfer in which nothing moves for so long is over."""
+"""A transfer in which nothing moves for this long is ended."""
 
 PIECE_RATE_MIN_BYTES_PER_S = 16 * 1024
 """Each piece of a fetch has to come this fast. TCP carries about 60 KB a second over 200 ms with a loss of 2 %."""
@@ -18,7 +18,7 @@ PIECE_RATE_MIN_BYTES_PER_S = 16 * 1024
 
 @contextmanager
 def stall_guard() -> Iterator[None]:
-    """DeadlineExceeded if the step inside takes over STALL_TIMEOUT_S; an outer deadline passes through."""
+    """Raises DeadlineExceeded if the step inside takes over STALL_TIMEOUT_S; an outer deadline passes through."""
     with trio.move_on_after(STALL_TIMEOUT_S) as scope:
         yield
     if scope.cancelled_caught:
@@ -27,7 +27,7 @@ def stall_guard() -> Iterator[None]:
 
 @contextmanager
 def pace_guard(size_bytes: int, bytes_per_s: int = RATE_MIN_BYTES_PER_S) -> Iterator[None]:
-    """DeadlineExceeded if ``size_bytes`` take longer than they may."""
+    """Raises DeadlineExceeded if the block takes longer than ``size_bytes`` may take."""
     longest_s = STALL_TIMEOUT_S + size_bytes / bytes_per_s
     with trio.move_on_after(longest_s) as scope:
         yield

@@ -1,7 +1,7 @@
 """Keeps streams to peers open for reuse: a new one costs two round trips, a new connection 30 ms and more.
 
-A stream carries one exchange at a time. After one that went well it goes back to the pool; after anything else it is reset,
-since nobody knows how far the other side read.
+A stream carries one exchange at a time. After one that went well it goes back to the pool; after anything else it is reset, since
+this side does not know how far the other side read.
 """
 
 from collections import defaultdict
@@ -16,11 +16,11 @@ from veil.mesh.meshd.wire import Wire
 from veil.types import PeerId
 
 STREAMS_PER_PEER_MAX = 16
-"""Exchanges of one protocol with one peer at a time; further ones wait, within their deadline."""
+"""How many exchanges of one protocol run with one peer at a time. Further ones wait, within their deadline."""
 
 
 class Pool:
-    """The streams of one protocol."""
+    """Keeps the streams of one protocol."""
 
     def __init__(self, host: Host, links: PeerLinks, protocol: str) -> None:
         self._host = host
@@ -30,12 +30,12 @@ class Pool:
         self._limits: defaultdict[PeerId, trio.CapacityLimiter] = defaultdict(lambda: trio.CapacityLimiter(STREAMS_PER_PEER_MAX))  # noqa: TID251 - one for each member
 
     def forget(self, peer: PeerId) -> None:
-        """The connection is gone, and its streams with it."""
+        """Forgets a peer's idle streams, because its connection is gone."""
         self._idle.pop(peer, None)
 
     @asynccontextmanager
     async def borrow(self, peer: PeerId) -> AsyncIterator[Wire]:
-        """A stream to ``peer`` for one exchange, connecting first if need be. Raises MeshUnavailable."""
+        """Yields a stream to ``peer`` for one exchange, connecting first if need be. Raises MeshUnavailable."""
         limit = self._limits[peer]
         try:
             limit.acquire_nowait()  # saves a turn (veil.mesh.meshd.turns)

@@ -1,7 +1,7 @@
 """Limits the disk that other nodes' blobs use here. What this node keeps for itself, or asks for, is not counted.
 
-Who pushed a content is kept as an empty file ``by/<peer>/<digest>`` beside the contents: it survives restarts, and a
-content that was dropped stops counting without anybody being told.
+An empty file ``by/<peer>/<digest>`` beside the contents records which peer pushed a content. That survives restarts, and a
+content that was dropped stops counting without any notice.
 """
 
 import shutil
@@ -13,7 +13,7 @@ from veil.types import Digest, PeerId
 
 
 class Quota:
-    """What each peer uses of the disk. Sizes are in bytes."""
+    """Counts what each peer uses of the disk. Sizes are in bytes."""
 
     def __init__(self, store: BlobStore, *, peer_max_bytes: int, max_bytes: int, free_min_bytes: int = 0) -> None:
         self._store = store
@@ -29,7 +29,7 @@ class Quota:
 
     @classmethod
     def within(cls, store: BlobStore, limits: MeshLimits) -> "Quota":
-        """As the settings say."""
+        """Returns a quota with the limits of the settings."""
         return cls(
             store,
             peer_max_bytes=limits.peer_disk_mib * 1024**2,
@@ -38,16 +38,16 @@ class Quota:
         )
 
     def used(self, peer: PeerId) -> int:
-        """At most what ``peer`` uses: contents dropped since the last refusal still count."""
+        """Returns an upper bound of what ``peer`` uses: contents that were dropped since the last count are still in it."""
         return self._used.get(peer, 0) + sum(size for (owner, _), size in self._reserved.items() if owner == peer)
 
     def reserve(self, peer: PeerId, digest: Digest, size_bytes: int) -> None:
-        """Room for a content that ``peer`` is about to send. Raises LimitExceeded."""
+        """Reserves room for a content that ``peer`` is about to send. Raises LimitExceeded."""
         self._refuse_without_room(peer, size_bytes)
         self._reserved[(peer, digest)] = size_bytes
 
     def settle(self, peer: PeerId, digest: Digest, kept: bool) -> None:
-        """The content that room was reserved for is kept, or is not."""
+        """Ends a reservation, and counts the content for ``peer`` if it was ``kept``."""
         size_bytes = self._reserved.pop((peer, digest), 0)
         if kept:
             owned = self._directory / peer.hex()
@@ -74,7 +74,7 @@ class Quota:
         return sum(self._used.values()) + sum(self._reserved.values())
 
     def _count(self, peer: PeerId) -> None:
-        """Looks at the disk; forgets contents that are gone."""
+        """Counts a peer's contents on the disk again, and forgets those that are gone."""
         used_bytes = 0
         for marker in (self._directory / peer.hex()).glob("*"):
             try:

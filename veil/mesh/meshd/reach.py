@@ -21,20 +21,20 @@ from veil.mesh.messages import REACH_PROTOCOL, Reached, TryMe
 from veil.types import PeerId
 
 LOOK_S = 5.0
-"""Between two looks at the machine's addresses."""
+"""How often the node checks the machine's addresses."""
 
 ASKED = 3
 """How many neighbours try: one in the same building can reach what others cannot."""
 
 ASK_AGAIN_S = 60.0
 ASK_AGAIN_SHARE = 0.25
-"""After one of them did not reach this node, the pause grows with the time for which that has been so."""
+"""If a neighbour did not reach this node, it asks again after this share of the time for which that has been so."""
 
 ASK_RARELY_S = 900.0
-"""While all is well."""
+"""How often the node asks while all neighbours reach it."""
 
 TRY_TIMEOUT_S = 6.0
-"""For one address: TCP and Noise."""
+"""How long the trial of one address may take, with TCP and Noise."""
 
 ANSWER_TIMEOUT_S = ADDRESSES_MAX * TRY_TIMEOUT_S + 5.0
 TRIES_BURST, TRIES_PER_S, PEERS_MAX = 4.0, 1 / 30, 4096
@@ -42,8 +42,11 @@ TRIES_BURST, TRIES_PER_S, PEERS_MAX = 4.0, 1 / 30, 4096
 
 
 class Announcer:
-    """``announced`` are the operator's words; ``local``: the whole cluster is on this machine. ``registered`` gives the addresses
-    that the registry has of a peer."""
+    """Publishes this node's addresses, and has neighbours try them.
+
+    ``announced`` are the addresses that the operator has set. ``local``: the whole cluster is on this machine. ``registered``
+    returns the addresses that the registry has of a peer.
+    """
 
     def __init__(
         self,
@@ -61,22 +64,22 @@ class Announcer:
         self._tell = tell
         self._registered = registered
         self._rng = rng
-        self._told: Published | None = None
-        self._well_s = trio.current_time()
+        self._reported: Published | None = None
+        self._reached_until_s = trio.current_time()
         """When the addresses were new, or until when they counted as reached."""
         self._tries: Buckets[PeerId] = Buckets(TRIES_BURST, TRIES_PER_S, PEERS_MAX, trio.current_time)
         self._trying = trio.Lock()
         host.serve(REACH_PROTOCOL, self._on_stream)
 
     def addresses(self) -> tuple[str, ...]:
-        """What others are told now."""
+        """Returns the addresses that this node publishes now."""
         return published(self._host.addresses(), self._announced, machine_addresses, local=self._local)
 
     async def look(self) -> None:
-        """Tells new addresses, of which nobody has tried any."""
+        """Reports the addresses if they have changed. No neighbour has tried the new ones yet."""
         addresses = self.addresses()
-        if self._told is None or self._told.addresses != addresses:
-            self._well_s = trio.current_time()
+        if self._reported is None or self._reported.addresses != addresses:
+            self._reached_until_s = trio.current_time()
             await self._say(Published(addresses=addresses))
 
     async def run(self) -> None:
@@ -84,33 +87,33 @@ class Announcer:
         ask_s = 0.0
         while True:
             await trio.sleep(LOOK_S)
-            before = self._told
+            before = self._reported
             await self.look()
-            if self._told is not before or trio.current_time() >= ask_s:
+            if self._reported is not before or trio.current_time() >= ask_s:
                 ask_s = trio.current_time() + await self._ask_some()
 
-    async def _say(self, now: Published) -> None:
-        if now != self._told:
-            self._told = now
-            await self._tell(now)
+    async def _say(self, report: Published) -> None:
+        if report != self._reported:
+            self._reported = report
+            await self._tell(report)
 
     async def _ask_some(self) -> float:
-        """Has neighbours try, and gives back after how many seconds to ask again."""
-        neighbours, told = self._host.neighbours(), self._told
-        if told is None or not told.addresses:
+        """Asks neighbours to try this node's addresses. Returns after how many seconds to ask again."""
+        neighbours, report = self._host.neighbours(), self._reported
+        if report is None or not report.addresses:
             return 0.0
         asked = self._rng.sample(neighbours, min(ASKED, len(neighbours)))
-        trials = [trial for peer in asked if (trial := await self._ask(peer, told.addresses)) is not None]
+        trials = [trial for peer in asked if (trial := await self._ask(peer, report.addresses)) is not None]
         if not trials:
-            return 0.0  # nobody is connected yet, or has read them in the registry
-        await self._say(structs.replace(told, trials=tuple(trials)))
+            return 0.0  # no neighbour is connected yet, or has read the addresses in the registry
+        await self._say(structs.replace(report, trials=tuple(trials)))
         if all(trial.reached for trial in trials):
-            self._well_s = trio.current_time() + ASK_RARELY_S
+            self._reached_until_s = trio.current_time() + ASK_RARELY_S
             return ASK_RARELY_S
-        return min(max(ASK_AGAIN_S, ASK_AGAIN_SHARE * (trio.current_time() - self._well_s)), ASK_RARELY_S)
+        return min(max(ASK_AGAIN_S, ASK_AGAIN_SHARE * (trio.current_time() - self._reached_until_s)), ASK_RARELY_S)
 
     async def _ask(self, peer: PeerId, addresses: tuple[str, ...]) -> Tried | None:
-        """None where it did not try any."""
+        """Asks one neighbour to try the addresses. Returns None if it did not try any."""
         try:
             with trio.fail_after(ANSWER_TIMEOUT_S):
                 wire = await self._host.open(peer, REACH_PROTOCOL)
@@ -126,7 +129,7 @@ class Announcer:
         return Tried(peer=peer, tried=tried, reached=reached) if tried else None
 
     async def _on_stream(self, wire: Wire) -> None:
-        """A peer wants to know where it is reached."""
+        """Serves a peer that wants to know at which addresses it is reached."""
         try:
             with trio.fail_after(ANSWER_TIMEOUT_S):
                 asked = (await wire.read_head(TryMe)).addresses
@@ -138,7 +141,7 @@ class Announcer:
             await wire.reset()
 
     async def _try(self, peer: PeerId, addresses: tuple[str, ...]) -> Reached:
-        """After those of whoever asked before."""
+        """Dials each of a peer's addresses, after the trials for peers that asked earlier."""
         if not addresses or not self._tries.take(peer):
             return Reached(tried=(), reached=())
         reached = []

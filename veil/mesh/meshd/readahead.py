@@ -1,7 +1,7 @@
 """Reads with fewer system calls and copies than libp2p, whose reading is half the work of receiving a blob.
 
-Noise asks TCP for two bytes of length, then for the message, each of which would be a system call. And a full message was copied
-five times on its way to the muxer, which takes it in two parts, a header and the rest.
+Noise asks TCP for two bytes of length, then for the message, each of which would be a system call. And libp2p copies a full
+message five times on its way to the muxer, which takes it in two parts, a header and the rest.
 """
 
 from typing import Any
@@ -15,10 +15,10 @@ from veil.mesh.meshd.turns import READ_BYTES, receive_some, send_all
 
 
 class QuickTcp(TrioTCPStream):
-    """A TCP connection without libp2p's locks: one task reads it, and the muxer lets one task write at a time."""
+    """Wraps a TCP connection without libp2p's locks: one task reads it, and the muxer lets one task write at a time."""
 
     async def read(self, n: int | None = None) -> bytes:
-        """Up to ``n`` bytes; none at the end. Raises ConnectionClosedError when it breaks."""
+        """Returns up to ``n`` bytes; none at the end. Raises ConnectionClosedError when it breaks."""
         try:
             return await receive_some(self.stream.socket, READ_BYTES if n is None else n)
         except trio.ClosedResourceError:
@@ -27,7 +27,7 @@ class QuickTcp(TrioTCPStream):
             raise ConnectionClosedError(f"the connection broke: {error}", transport="tcp") from error
 
     async def write(self, data: bytes) -> None:
-        """Raises ConnectionClosedError when it breaks. That it was closed here is for its reader to report, as in libp2p."""
+        """Sends ``data``. Raises ConnectionClosedError when it breaks. As in libp2p, only its reader reports a local close."""
         try:
             await send_all(self.stream.socket, data)
         except trio.ClosedResourceError:
@@ -37,7 +37,7 @@ class QuickTcp(TrioTCPStream):
 
 
 class ReadAhead:
-    """A raw connection of libp2p's, read in large pieces and given out in small ones. Everything else is the connection's own."""
+    """Reads a raw connection of libp2p in large pieces, and hands out small ones. It passes all else on to the connection."""
 
     def __init__(self, connection: Any) -> None:
         self._connection = connection
@@ -45,7 +45,7 @@ class ReadAhead:
         self._given = 0
 
     async def read(self, n: int | None = None) -> bytes:
-        """Up to ``n`` bytes; none at the end."""
+        """Returns up to ``n`` bytes; none at the end."""
         if self._given == len(self._data):
             self._data, self._given = await self._connection.read(READ_BYTES), 0
         end = len(self._data) if n is None else min(self._given + n, len(self._data))
@@ -57,7 +57,7 @@ class ReadAhead:
 
 
 class BufferedSession(SecureSession):
-    """An encrypted connection whose messages are cut, not copied."""
+    """Wraps an encrypted connection, and slices its messages instead of copying them."""
 
     def __init__(self, secured: SecureSession) -> None:
         super().__init__(
@@ -72,7 +72,10 @@ class BufferedSession(SecureSession):
         self._given = 0
 
     async def read(self, n: int | None = None) -> bytes:
-        """Exactly ``n`` bytes, or what there is of one message; fewer only at the end. Raises ConnectionClosedError after it."""
+        """Returns exactly ``n`` bytes, or without ``n`` the rest of one message.
+
+        It returns fewer only at the end, and raises ConnectionClosedError after that.
+        """
         if n == 0:
             return b""
         part = await self._cut(n)
@@ -91,7 +94,7 @@ class BufferedSession(SecureSession):
         return len(self._message) - self._given >= n
 
     async def _cut(self, n: int | None) -> bytes:
-        """Up to ``n`` bytes of one message."""
+        """Returns up to ``n`` bytes of one message."""
         if self._given == len(self._message):
             self._message, self._given = await self.conn.read_msg(), 0
         end = len(self._message) if n is None else min(self._given + n, len(self._message))

@@ -1,9 +1,9 @@
 """Relays a connection to a peer that cannot be dialled, through a member that both ends are connected to.
 
-A node behind NAT dials the others and is dialled by nobody. Who wants it asks a neighbour, and the neighbour tells it: it then
-dials whoever asked, and nothing goes through the neighbour. Where that fails too, because both are behind NAT, the neighbour
-passes bytes on between a stream to the one and a stream to the other. Both treat theirs like a new TCP connection, with Noise
-from end to end: the neighbour learns who talks with whom, when and how much.
+A node behind NAT can dial others, but they cannot dial it. A node that wants to reach it asks a neighbour, which passes the
+request on. The node behind NAT then dials the asker, and nothing goes through the neighbour. If that fails too, because both are
+behind NAT, the neighbour passes bytes between its streams to the two. Both treat their stream like a new TCP connection, with
+Noise from end to end: the neighbour learns who talks with whom, when and how much.
 """
 
 import random
@@ -23,22 +23,22 @@ from veil.types import PeerId
 
 NEIGHBOURS_ASKED = 3
 ANSWER_TIMEOUT_S = 8.0
-"""For a neighbour's answer, the other's attempt to dial included."""
+"""How long a neighbour's answer may take, including the wanted peer's attempt to dial."""
 
 DIAL_BACK_S = 3.0
 COMING_S = 2.0
-"""How long after it has dialled the other's connection may take to be seen here."""
+"""How long this node waits for the wanted peer's connection after that peer has reported its dial."""
 
 CIRCUITS_PER_PEER_MAX = 32
-"""Of one neighbour, of its streams; a cluster with more members behind NAT has others to pass bytes on as well."""
+"""How many relayed connections one neighbour may have here. In a cluster with more members behind NAT, others relay as well."""
 
 CIRCUITS_MAX = 256
 ASKED_BURST, ASKED_PER_S, PEERS_MAX = 64, 2.0, 4096
-"""What one neighbour may ask for: each costs two streams here, and a dial elsewhere."""
+"""These limit one neighbour's requests: each costs two streams here, and a dial elsewhere."""
 
 
 class Relay:
-    """Asks neighbours, is asked by them, and passes bytes on. ``dial`` makes a direct connection, or raises MeshUnavailable."""
+    """Asks neighbours for relays, and relays for them. ``dial`` makes a direct connection, or raises MeshUnavailable."""
 
     def __init__(self, host: Host, rng: random.Random, dial: Callable[[PeerId], Awaitable[None]]) -> None:
         self._host = host
@@ -79,7 +79,7 @@ class Relay:
         return self._host.connected(peer)
 
     async def _on_bring(self, wire: Wire) -> None:
-        """A neighbour wants a peer."""
+        """Serves a neighbour that wants to reach a peer through this node."""
         try:
             with trio.fail_after(ANSWER_TIMEOUT_S):
                 wanted = PeerId((await wire.read_head(Bring)).peer)
@@ -99,23 +99,23 @@ class Relay:
             finally:
                 await other.reset()
         except (MeshUnavailable, DeadlineExceeded, WireInvalid, trio.TooSlowError):
-            pass  # whoever asked sees that its stream ends
+            pass  # the asker sees that its stream ends
         await wire.reset()
 
     def _has_room(self, *peers: PeerId) -> bool:
         busy = any(self._circuits[peer] >= CIRCUITS_PER_PEER_MAX for peer in peers)
         return not busy and self._circuits.total() < 2 * CIRCUITS_MAX and self._asked.take(peers[0])
 
-    async def _pass_on(self, one: Wire, other: Wire) -> None:
-        """Until either end is gone, or has come back on another connection: then it may not have this one any more."""
-        self._circuits.update((one.peer, other.peer))
+    async def _pass_on(self, asker: Wire, wanted: Wire) -> None:
+        """Passes bytes until either end is gone, or has come back on another connection: then it may have lost this one."""
+        self._circuits.update((asker.peer, wanted.peer))
         try:
             async with trio.open_nursery() as nursery:
-                for source, target in ((one, other), (other, one)):
+                for source, target in ((asker, wanted), (wanted, asker)):
                     nursery.start_soon(self._copy, source, target, nursery.cancel_scope)
                     nursery.start_soon(self._watch, source, nursery.cancel_scope)
         finally:
-            self._circuits.subtract((one.peer, other.peer))
+            self._circuits.subtract((asker.peer, wanted.peer))
 
     async def _watch(self, wire: Wire, both: trio.CancelScope) -> None:
         await self._host.until_replaced(wire)
@@ -129,7 +129,7 @@ class Relay:
             both.cancel()
 
     async def _on_wanted(self, wire: Wire) -> None:
-        """A neighbour says that a peer wants this node and cannot dial it."""
+        """Serves a neighbour's notice that a peer wants this node and cannot dial it."""
         try:
             with trio.fail_after(ANSWER_TIMEOUT_S):
                 peer = PeerId((await wire.read_head(ConnectionWanted)).peer)

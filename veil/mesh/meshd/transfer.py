@@ -1,6 +1,6 @@
 """Streams blobs between meshds from file to file, and verifies them on the way. None is ever whole in memory.
 
-:mod:`veil.mesh.meshd.fetch` is the side that asks; here is what serves it, and pushing.
+:mod:`veil.mesh.meshd.fetch` is the side that asks. This module serves its requests, and pushes blobs.
 """
 
 import logging
@@ -28,10 +28,10 @@ from veil.types import Digest, PeerId
 from veil.wire.codec import decode
 
 CHUNK_BYTES = 256 * 1024
-"""yamux's first window."""
+"""How much is sent at a time: the size of yamux's first window."""
 
 PUSHED_BURST_S = 16.0
-"""So much of its rate may a peer push at once: the largest evaluation keys, twice, by default."""
+"""How many seconds' worth of its rate a peer may push at once. By default that holds the largest evaluation keys twice."""
 
 COMPLAINT_INTERVAL_S = 3600.0
 
@@ -39,7 +39,7 @@ logger = logging.getLogger(__name__)
 
 
 class Transfer:
-    """Both sides of the blob protocol."""
+    """Implements both sides of the blob protocol."""
 
     def __init__(self, host: Host, pool: Pool, store: BlobStore, quota: Quota, limits: MeshLimits) -> None:
         self._pool = pool
@@ -53,7 +53,7 @@ class Transfer:
         host.serve(BLOB_PROTOCOL, self._on_stream)
 
     async def push(self, digest: Digest, peer: PeerId, deadline_s: float) -> None:
-        """Has ``peer`` keep a content that is here. Raises NotFound, DigestMismatch, MeshUnavailable, DeadlineExceeded."""
+        """Makes ``peer`` keep a content that is here. Raises NotFound, DigestMismatch, MeshUnavailable, DeadlineExceeded."""
         file, size_bytes = self._store.open(digest)
         try:
             with file, trio.fail_after(deadline_s):
@@ -74,7 +74,7 @@ class Transfer:
             raise MeshUnavailable(f"blob {digest.hex()}: {peer_id_text(peer)} could not store it")
 
     async def fetch(self, digest: Digest, sources: Sequence[PeerId], deadline_s: float) -> None:
-        """Keeps the content here, from those of ``sources`` that have it. Raises as :func:`fetch` does, DeadlineExceeded."""
+        """Downloads the content from those of ``sources`` that have it. Raises as :func:`fetch` does, and DeadlineExceeded."""
         try:
             with trio.fail_after(deadline_s):
                 async with self._fetching[digest]:
@@ -167,7 +167,7 @@ class Transfer:
 
 
 async def _offer(wire: Wire, digest: Digest, file: IO[bytes], size_bytes: int) -> str:
-    """What became of it, as BlobReply says."""
+    """Sends a content to a peer, and returns the status of its BlobReply."""
     put = BlobPut(digest=digest, size_bytes=size_bytes)
     if size_bytes <= INLINE_MAX_BYTES:
         await _send(wire, file, size_bytes, head=pack(put))

@@ -1,7 +1,8 @@
 """Provides a lock and socket calls that yield to other tasks only when they have to wait.
 
-Each of trio's own gives all other tasks a turn, also when nothing has to be waited for, and each turn is a pass through the event
-loop with its system call. Between libp2p's layers a small request would take dozens of turns, and they would be most of its cost.
+Each of trio's own locks and calls gives all other tasks a turn, also when nothing has to be waited for, and each turn is a pass
+through the event loop with its system call. Between libp2p's layers a small request would take dozens of turns, and they would be
+most of its cost.
 """
 
 import os
@@ -9,14 +10,17 @@ import os
 import trio
 
 TURN_EVERY = 16
-"""A task that never has to wait lets the others run after so many uses of a lock: at most 1 MiB of frames."""
+"""A task that never has to wait lets the others run after this many uses of a lock: at most 1 MiB of frames."""
 
 READ_BYTES = 256 * 1024
-"""Four full Noise messages. Below :data:`veil.processes.memory.LARGE_BYTES`, where each read would map and unmap its buffer."""
+"""One read holds four full Noise messages.
+
+That is below :data:`veil.processes.memory.LARGE_BYTES`, from which on each read would map and unmap its buffer.
+"""
 
 
 class QuickLock:
-    """As ``trio.Lock``, for ``async with``. A task that is cancelled does not get it."""
+    """Works as ``trio.Lock``, for ``async with``. A task that is cancelled does not get it."""
 
     def __init__(self) -> None:
         self._lock = trio.Lock()
@@ -62,7 +66,7 @@ async def send_all(socket: trio.socket.SocketType, data: bytes | memoryview) -> 
 
 
 def _descriptor(socket: trio.socket.SocketType) -> int:
-    """Asked anew after each wait: the number of a socket that was closed meanwhile may be another file's."""
+    """Returns the socket's descriptor. Callers ask after each wait: a closed socket's number may be another file's by then."""
     descriptor = socket.fileno()
     if descriptor < 0:
         raise trio.ClosedResourceError

@@ -20,20 +20,23 @@ UNUSED = (
     *("libp2p.security.tls", "cryptography.x509", "httpx", "requests"),
     # A client for name servers, which brings QUIC and asyncio. See resolve_nothing.
     "dns",
-    # Stores for what is known of peers. The registry says it all.
+    # Stores for what is known of peers. The registry has all of that.
     "libp2p.peer.persistent",
     # libp2p's relays, which import its DHT and its exchange of blocks. Veil has its own relays and contents.
     *(f"libp2p.relay.circuit_v2.{name}" for name in ("dcutr", "discovery", "protocol", "resources", "transport")),
     # RSA keys, and the ciphers of secio. Peers that are registered have Ed25519 keys, and Noise is all that is offered.
     "Crypto",
-    # Metrics for a server of its own, which nobody starts.
+    # Metrics for a server of its own, which Veil never starts.
     "prometheus_client",
 )
 
 
 def resolve_nothing() -> None:
-    """Let libp2p have a resolver that asks nobody. It makes one as soon as it is imported, which needs the package ``dns`` and a
-    machine that names a server. Names are resolved by :mod:`veil.mesh.meshd.dialling`."""
+    """Gives libp2p a resolver that resolves nothing.
+
+    libp2p makes a resolver as soon as it is imported, which needs the package ``dns`` and a machine that names a server. Names
+    are resolved by :mod:`veil.mesh.meshd.dialling`.
+    """
     from multiaddr.exceptions import ResolutionError
     from multiaddr.resolvers.dns import DNSResolver
 
@@ -48,7 +51,7 @@ def resolve_nothing() -> None:
 
 
 MDNS = "zeroconf"
-"""Unused unless a node looks for its neighbours."""
+"""This package is unused unless a node looks for its neighbours."""
 
 
 class _Unused(ModuleType):
@@ -63,9 +66,9 @@ class _Unused(ModuleType):
         def refuse(cls: type, *_: Any, **__: Any) -> NoReturn:
             raise NotImplementedError(f"{self.__name__}.{name} was left out of this process (veil.mesh.meshd.unused)")
 
-        made = type(name, (Exception,), {"__new__": refuse, "__module__": self.__name__})
-        setattr(self, name, made)
-        return made
+        stand_in = type(name, (Exception,), {"__new__": refuse, "__module__": self.__name__})
+        setattr(self, name, stand_in)
+        return stand_in
 
 
 class _Finder(MetaPathFinder, Loader):
@@ -82,12 +85,12 @@ class _Finder(MetaPathFinder, Loader):
         return _Unused(spec.name)
 
     def exec_module(self, module: ModuleType) -> None:
-        """There is nothing in it."""
+        """Does nothing: a stand-in has no code."""
 
 
 @contextmanager
 def left_out(packages: Collection[str]) -> Iterator[None]:
-    """What is imported inside gets stand-ins for ``packages``, unless they are imported already."""
+    """Gives imports inside the block stand-ins for ``packages``, unless those are imported already."""
     finder = _Finder(packages)
     sys.meta_path.insert(0, finder)
     try:

@@ -1,8 +1,8 @@
 """Tracks the addresses at which each peer has proven its identity in a handshake.
 
-What a peer says of itself in the registry may lead anywhere, into the network of whoever believes it. So connections beside the
-mesh go where the peer has answered a handshake: where it was dialled, where its own connection comes from, and at those
-addresses of the registry that answer as it does.
+The addresses that a peer publishes in the registry may lead anywhere, even into the network of a node that believes them. So
+connections beside the mesh go only where the peer has answered a handshake: where it was dialled, where its own connection comes
+from, and to those addresses of the registry at which it proves its key.
 """
 
 from collections.abc import Callable, Sequence
@@ -13,32 +13,32 @@ from veil.mesh.meshd.host import Host
 from veil.types import PeerId
 
 KNOWN_S = 600.0
-"""How long an answer is good. A machine that moves has new connections before."""
+"""How long a result is kept. A machine that moves makes new connections before that."""
 
 NONE_S = 30.0
-"""The same where there was none."""
+"""How long the result is kept that no address answered."""
 
 TRY_TIMEOUT_S = 5.0
-"""For all addresses together, which are tried side by side."""
+"""How long the trial of all addresses may take. They are tried side by side."""
 
 
 class Whereabouts:
-    """``registered`` gives the addresses that the registry has of a peer."""
+    """Finds the proven addresses of peers. ``registered`` returns the addresses that the registry has of a peer."""
 
     def __init__(self, host: Host, registered: Callable[[PeerId], Sequence[str]]) -> None:
         self._host = host
         self._registered = registered
         self._known: dict[PeerId, tuple[tuple[str, ...], Sequence[str], float]] = {}
-        """With the addresses that the registry had, and until when it is good."""
+        """Each peer's proven addresses, the registered ones at that time, and until when the result is kept."""
 
     async def of(self, peer: PeerId) -> tuple[str, ...]:
-        """IP addresses, those of its connections first; none for a peer that is reached over others alone."""
+        """Returns a peer's IP addresses, those of its connections first; none if it is reached only over other members."""
         registered = self._registered(peer)
-        found, before, until_s = self._known.get(peer, ((), (), 0.0))
-        if trio.current_time() >= until_s or before != registered:
-            found = await self._proven(peer, registered)
-            self._known[peer] = found, registered, trio.current_time() + (KNOWN_S if found else NONE_S)
-        return tuple(dict.fromkeys((*self._host.addresses_of(peer), *found)))
+        proven, registered_then, until_s = self._known.get(peer, ((), (), 0.0))
+        if trio.current_time() >= until_s or registered_then != registered:
+            proven = await self._proven(peer, registered)
+            self._known[peer] = proven, registered, trio.current_time() + (KNOWN_S if proven else NONE_S)
+        return tuple(dict.fromkeys((*self._host.addresses_of(peer), *proven)))
 
     async def _proven(self, peer: PeerId, registered: Sequence[str]) -> tuple[str, ...]:
         answered: dict[str, str] = {}

@@ -19,12 +19,12 @@ M = TypeVar("M", bound=Message)
 READ_BYTES = 256 * 1024
 
 CLOSE_TIMEOUT_S = 1.0
-"""Closing writes a frame, which a stuck connection may not take."""
+"""How long closing may take. It writes a frame, which a stuck connection may not accept."""
 
 
 @contextmanager
 def libp2p_errors(what: str) -> Iterator[None]:
-    """Whatever libp2p raises becomes MeshUnavailable: its streams leak errors of every layer below, down to KeyError."""
+    """Turns whatever libp2p raises into MeshUnavailable: its streams leak errors of every layer below, down to KeyError."""
     try:
         yield
     except (VeilError, trio.TooSlowError):
@@ -34,9 +34,9 @@ def libp2p_errors(what: str) -> Iterator[None]:
 
 
 class Wire:
-    """A stream in both directions. Raises MeshUnavailable when it breaks, WireInvalid for a frame that is none.
+    """Reads and writes one stream. Raises MeshUnavailable when it breaks, WireInvalid for an invalid frame.
 
-    ``beside`` are the connections that the peer had when it began.
+    ``beside`` are the connections that the peer had when the stream began.
     """
 
     def __init__(self, stream: Any, peer: PeerId, protocol: str, capture: Capture | None, *, beside: Collection[Any]) -> None:
@@ -47,12 +47,12 @@ class Wire:
         self.beside = beside
         self._stream = stream
         self._muxed = stream.muxed_stream
-        """For reads and writes. ``stream`` would only take a lock to check a state that this one checks as well."""
+        """Reads and writes use this. ``stream`` would only take a lock to check a state that this one checks as well."""
         self._capture = capture
         self._buffer = bytearray()
 
     async def started(self) -> None:
-        """Returns when there is something to read: how long a stream may rest is not how long a message may take."""
+        """Returns when there is something to read. So a caller can let a stream idle for longer than a message may take."""
         if not self._buffer:
             self._buffer += await self._read(READ_BYTES)
 
@@ -66,7 +66,7 @@ class Wire:
         return data
 
     async def _read_large(self, count: int) -> bytes:
-        """As it comes, and put together once."""
+        """Reads a large count of bytes as they come, and joins them only once."""
         parts = [bytes(self._buffer[:count])]
         del self._buffer[:count]
         missing = count - len(parts[0])
@@ -76,7 +76,7 @@ class Wire:
         return b"".join(parts)
 
     async def read_up_to(self, count: int) -> bytes:
-        """At least one byte."""
+        """Returns at least one byte, and at most ``count``."""
         if not self._buffer:
             self._buffer += await self._read(READ_BYTES)
         data = bytes(self._buffer[:count])
@@ -90,7 +90,7 @@ class Wire:
         return decode(await self.read_frame(HEAD_MAX_BYTES), kind)
 
     async def write(self, head: Message, payload: bytes = b"") -> None:
-        """``head``, then ``payload`` as it is; in one write when both are small."""
+        """Writes ``head``, then ``payload`` as it is; in one write when both are small."""
         await self.write_bytes(pack(head) + payload)
 
     async def write_bytes(self, data: bytes) -> None:
@@ -103,12 +103,12 @@ class Wire:
                 raise
 
     async def close(self) -> None:
-        """Ends it in good order: the other side reads to the end."""
+        """Ends the stream in good order: the other side reads to the end."""
         with trio.move_on_after(CLOSE_TIMEOUT_S), libp2p_errors("closing a stream"):
             await self._stream.close()
 
     async def reset(self) -> None:
-        """Ends it at once, on whatever connection; never raises, also when the caller is being cancelled."""
+        """Ends the stream at once, whatever its connection's state. Never raises, also when the caller is being cancelled."""
         with trio.CancelScope(shield=True):
             try:
                 with libp2p_errors("resetting a stream"):

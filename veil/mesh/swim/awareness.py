@@ -5,21 +5,23 @@ health probes more slowly and waits longer, instead of blaming others for its ow
 """
 
 STARTING = 3
-"""Of a member that has just started, perhaps together with a hundred others in the same machines: until its pings are answered it
-does not know whether it is well."""
+"""The score of a member that has just started, perhaps together with a hundred others on the same machines.
+
+Until its pings are answered, it does not know whether it is healthy.
+"""
 
 
 class Awareness:
-    """A score from 0 to ``maximum - 1``."""
+    """Holds a score from 0 to ``maximum - 1``."""
 
     def __init__(self, maximum: int) -> None:
         self._maximum = maximum
         self.score = min(STARTING, maximum - 1)
 
     def add(self, delta: int) -> None:
-        """Positive is worse."""
+        """Changes the score. A positive ``delta`` makes it worse."""
         self.score = min(self._maximum - 1, max(0, self.score + delta))
 
     def scale(self, duration_s: float) -> float:
-        """How long ``duration_s`` is for a member in this health."""
+        """Returns ``duration_s``, stretched for a member in this health."""
         return duration_s * (self.score + 1)

@@ -6,11 +6,13 @@ from veil.types import PeerId
 from veil.wire.signed import Signed
 
 PIGGYBACK_MAX = 64
-"""Claims on the back of one frame: 25 KB with full metadata, one message of the muxer; a frame costs as much full as empty,
-and when a hundred start at the same time everybody has a hundred claims to pass on."""
+"""How many claims one frame carries: 25 KB with full metadata, which is one message of the muxer.
+
+A frame costs as much full as empty, and when a hundred members start at the same time, each has a hundred claims to pass on.
+"""
 
 Key = tuple[PeerId, str, PeerId]
-"""Subject, kind, author: a newer claim with the same key replaces the older."""
+"""Holds a claim's subject, kind and author. A newer claim with the same key replaces the older."""
 
 
 @dataclass(slots=True)
@@ -21,7 +23,7 @@ class _Rumour:
 
 
 class Broadcasts:
-    """What is still to be passed on."""
+    """Keeps the claims that are still to be passed on."""
 
     def __init__(self) -> None:
         self._rumours: dict[Key, _Rumour] = {}
@@ -31,7 +33,7 @@ class Broadcasts:
         return len(self._rumours)
 
     def add(self, subject: PeerId, kind: str, author: PeerId, signed: Signed) -> None:
-        """Pass ``signed`` on. What a subject says of itself ends every rumour about its past."""
+        """Queues ``signed`` to be passed on. A subject's claim about itself ends every rumour about its past."""
         if subject == author:
             self.forget(subject)
         self._order += 1
@@ -42,7 +44,10 @@ class Broadcasts:
             del self._rumours[key]
 
     def take(self, limit: int) -> tuple[Signed, ...]:
-        """Up to PIGGYBACK_MAX claims for one frame, each passed on at most ``limit`` times; newest first among equals."""
+        """Returns up to PIGGYBACK_MAX claims for one frame: the least sent first, and the newest among equals.
+
+        Each is passed on at most ``limit`` times.
+        """
         chosen = sorted(self._rumours.items(), key=lambda item: (item[1].told, -item[1].order))[:PIGGYBACK_MAX]
         for key, rumour in chosen:
             rumour.told += 1

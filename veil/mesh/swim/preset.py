@@ -1,7 +1,7 @@
 """Sets SWIM's parameters for each kind of network, each with its reason.
 
-LAN is what memberlist ships and thousands of Serf and Consul clusters run on, but for the suspicion, and so is WAN, for members
-that are continents apart. LOCAL is for all nodes on one machine: ``veil dev`` and tests.
+LAN and WAN are what memberlist ships, and thousands of Serf and Consul clusters run on, except for the times of a suspicion. WAN
+is for members that are continents apart. LOCAL is for all nodes on one machine: ``veil dev`` and tests.
 """
 
 import math
@@ -10,32 +10,32 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Preset:
-    """All times at full health; Lifeguard's awareness multiplies probe interval and timeout by up to ``awareness_max``."""
+    """Holds the times at full health. Lifeguard's awareness multiplies probe interval and timeout by up to ``awareness_max``."""
 
     probe_interval_s: float
     """One member is probed each interval."""
     probe_timeout_s: float
-    """After which others are asked to probe it too; the rest of the interval is theirs."""
+    """How long a ping may take before others are asked to probe the member too. They have the rest of the interval."""
     indirect_probes: int
-    """How many are asked: with 3, all indirect paths are lost at 10 % packet loss once in 150 probes of a lost ping."""
+    """How many others are asked: with 3, all indirect paths are lost at 10 % packet loss once in 150 probes of a lost ping."""
     suspicion_mult: int
     """The shortest suspicion, in intervals times log10(n): the time a healthy member has to hear of it and refute."""
     cut_off_mult: int
     """The same for a member whose connection ended here and was not made again: it only has to dial, within 1 s."""
     suspicion_max_mult: int
-    """The longest suspicion, in shortest ones: what a member that may itself be ill waits when nobody confirms."""
+    """The longest suspicion, in shortest ones: what a member waits if no other confirms, since it may be ill itself."""
     gossip_interval_s: float
     gossip_nodes: int
-    """To so many members the news goes each interval: everybody knows after log(n) intervals."""
+    """To how many members the news goes in each interval. All members know it after log(n) intervals."""
     retransmit_mult: int
-    """Each claim is passed on so many times log10(n): at 4, the chance that a member misses it is far below 1 in 1,000."""
+    """Each claim is passed on this many times log10(n): at 4, the chance that a member misses it is far below 1 in 1,000."""
     push_pull_interval_s: float
-    """Between full exchanges with a random member: bounds how long two views differ after a partition heals."""
+    """The time between full exchanges with a random member. It bounds how long two views differ after a partition heals."""
     awareness_max: int
-    """The worst local health: probes take at most so many times longer (Lifeguard, section IV.A)."""
+    """The worst local health: probes take at most this many times longer (Lifeguard, section IV.A)."""
 
     def suspicion_s(self, members: int, cut_off: bool = False) -> tuple[float, float]:
-        """The shortest and longest suspicion among ``members``; ``cut_off``: the suspected one's connection ended here."""
+        """Returns the shortest and longest suspicion among ``members``. ``cut_off``: the suspect's connection ended here."""
         mult = self.cut_off_mult if cut_off else self.suspicion_mult
         shortest_s = mult * max(1.0, math.log10(max(1, members))) * self.probe_interval_s
         return shortest_s, shortest_s * self.suspicion_max_mult
@@ -45,7 +45,7 @@ class Preset:
         return WAN if is_small else self
 
     def retransmits(self, members: int) -> int:
-        """How often one claim is passed on."""
+        """Returns how often one claim is passed on."""
         return self.retransmit_mult * math.ceil(math.log10(members + 1))
 
 

@@ -1,7 +1,8 @@
 """Probes a member by a ping, then by pings through other members, and pings on their behalf too.
 
-Members are probed in a random order, each once before any twice, so that the time to the first probe of a dead member is
-bounded (SWIM, section 4.3). A helper that gets no answer says so (nack): who hears neither ack nor nack has itself to blame.
+Members are probed in a random order, each once before any twice, so that the time to the first probe of a dead member is bounded
+(SWIM, section 4.3). A helper that gets no answer says so (nack), so a prober that hears neither ack nor nack takes the fault for
+its own.
 
 Small members have a rotation of their own. So they do not delay the probes of other members, however many they are, and all
 others together probe each of them once in the interval of the preset WAN.
@@ -24,10 +25,10 @@ NACK_SHARE = 0.8
 """A helper gives up after this share of the probe timeout, so that its nack comes in time (Lifeguard, section IV.A)."""
 
 MEETING_S = 30.0
-"""A member to which the first connection failed is not probed for so long after it was registered: it may only be starting."""
+"""A member to which the first connection failed is not probed for this long after it was registered: it may only be starting."""
 
 RELAYS_MAX = 1024
-"""Pings made for others at one time."""
+"""How many pings this member makes for others at a time."""
 
 PROBED = (PeerState.ALIVE, PeerState.SUSPECT)
 
@@ -48,7 +49,7 @@ class _Relay:
 
 
 class Prober:
-    """All probes in flight."""
+    """Keeps all probes in flight."""
 
     def __init__(
         self,
@@ -75,12 +76,12 @@ class Prober:
         self._small_due_s = 0.0
 
     def reset_rotation(self) -> None:
-        """Membership changed: newcomers shall not wait for a whole round."""
+        """Restarts the rotations after a change of membership, so that new members do not wait for a whole round."""
         self._rotation.clear()
         self._small_rotation.clear()
 
     def forget(self) -> None:
-        """All probes in flight end without a verdict."""
+        """Ends all probes in flight without a verdict."""
         self._probes.clear()
         self._relays.clear()
 
@@ -113,7 +114,7 @@ class Prober:
         self._timers.at(now_s + self._awareness.scale(preset.probe_timeout_s), partial(self._ask_helpers, sequence))
 
     def answered(self, sender: PeerId, sequence: int, acked: bool, now_s: float) -> None:
-        """An ack or nack came in."""
+        """Handles an ack or a nack."""
         relay = self._relays.get(sequence)
         if relay is not None and acked and sender == relay.target:
             del self._relays[sequence]
@@ -129,7 +130,7 @@ class Prober:
             probe.nacks.add(sender)
 
     def relay(self, asker: PeerId, sequence: int, target: PeerId, now_s: float) -> None:
-        """``asker`` wants ``target`` to be pinged from here."""
+        """Pings ``target`` on behalf of ``asker``."""
         if (entry := self._roster.get(target)) is None or len(self._relays) >= RELAYS_MAX:
             self._send(asker, SwimFrame(kind="nack", sequence=sequence))
             return
@@ -161,7 +162,7 @@ class Prober:
         if probe is None:
             return
         if probe.entry.incarnation:
-            # Without helpers nobody can say whose fault it is; memberlist counts it, and so does this.
+            # Without helpers this member cannot tell whose fault it is. It counts the failure against itself, as memberlist does.
             self._awareness.add(len(probe.helpers) - len(probe.nacks) if probe.helpers else 1)
         self.on_failure(probe.entry, now_s)
 
@@ -171,7 +172,7 @@ class Prober:
             self._send(relay.asker, SwimFrame(kind="nack", sequence=relay.sequence))
 
     def _has_met(self, entry: RosterEntry, now_s: float) -> bool:
-        """Whether silence of ``entry`` says anything. Who has not met it yet leaves it to those who have."""
+        """True if silence of ``entry`` means anything. A member that has not met it yet leaves it to those that have."""
         return entry.link in ("up", "cut") or (entry.link == "failed" and now_s >= entry.allowed_s + MEETING_S)
 
     def _next(self) -> int:

@@ -1,13 +1,13 @@
 """Keeps the state of every other member, and applies membership claims to it.
 
 A member speaks for itself: only what it signed raises its incarnation. Others accuse it, each under their own signature, at
-exactly the incarnation that it signed last: an accusation of the future would let a liar push the incarnation to its end,
-one of the past is refuted already. What never lived cannot die.
-Incarnations follow the clock (they begin at the Unix time in seconds), so a restart outbids the life before it without a
-journal, and one far ahead of the clock is refused.
+exactly the incarnation that it signed last: an accusation of the future would let a liar push the incarnation to the end of its
+range, and one of the past is refuted already. A member that was never heard of cannot be declared dead. Incarnations follow the
+clock (they begin at the Unix time in seconds), so a restarted member outbids its earlier incarnations without a journal. An
+incarnation far ahead of the clock is refused.
 
-Nobody is dead before k distinct members say so. Nodes are cheap, so that is not enough (:meth:`Roster.is_dead`): a member
-with a connection to the accused goes by its own ping, and one without counts the accusers' organisations.
+No member is dead before k distinct members say so. Nodes are cheap, so that is not enough (:meth:`Roster.is_dead`): a member with
+a connection to the accused goes by its own ping, and one without counts the accusers' organisations.
 
 Small members are often away and hear badly. They do not count towards k, and only the accused heeds their accusations.
 """
@@ -29,12 +29,12 @@ INCARNATION_AHEAD_MAX_S = 86_400
 """How far ahead of this member's clock an incarnation may be: skewed clocks pass, the end of the range does not."""
 
 ACCUSERS_MAX = 8
-"""Accusers kept for one subject; beyond them only those of further organisations, while these can change anything."""
+"""How many accusers are kept for one subject. Beyond that only those of further organisations are, while they matter."""
 
 DEATH_ACCUSERS_MAX = 3
 
 DRAWS = 4
-"""Members drawn for each one wanted, before all are looked at: with three of four up, that is nearly always enough."""
+"""How many members are drawn for each one wanted, before all are looked at. With three of four up, that nearly always does."""
 
 
 def accusers_for_death(members: int) -> int:
@@ -44,7 +44,7 @@ def accusers_for_death(members: int) -> int:
 
 @dataclass(slots=True, kw_only=True)
 class RosterEntry:
-    """One other member. ``incarnation`` 0 means never heard of."""
+    """Holds what is known of one other member. ``incarnation`` 0 means that it was never heard of."""
 
     peer: PeerId
     state: PeerState = PeerState.SUSPECT
@@ -56,9 +56,9 @@ class RosterEntry:
     link: Literal["none", "failed", "up", "cut"] = "none"
     """Its connection to this member: not tried yet, tried in vain, there, or ended and not made again."""
     met: bool = False
-    """Whether it has ever sent anything: a peer that has not read the registry yet ends the connection and says nothing."""
+    """True if it has ever sent anything. A peer that has not read the registry yet ends the connection and says nothing."""
     direct: Literal["heard", "asked", "silent"] = "heard"
-    """Since its last frame: nothing was asked, a ping is on its way, or a ping got no answer."""
+    """What has happened since its last frame: nothing was asked, a ping is on its way, or a ping got no answer."""
     own: Signed | None = None
     """Its newest claim of itself, to be passed on."""
     suspects: dict[PeerId, Signed] = field(default_factory=dict)
@@ -69,11 +69,11 @@ class RosterEntry:
         return Member(peer=self.peer, state=self.state, incarnation=self.incarnation, metadata=self.metadata)
 
     def accusations(self) -> tuple[Signed, ...]:
-        """What the subject must hear to be able to refute it."""
+        """Returns the accusations that the subject must hear to be able to refute them."""
         return (*self.deaths.values(), *self.suspects.values())
 
     def renew(self, claim: Statement, signed: Signed) -> None:
-        """It spoke for itself: everything said about its past is void."""
+        """Applies a claim that the member has made about itself, which voids everything said about its past."""
         self.incarnation = claim.incarnation
         self.own = signed
         self.suspects.clear()
@@ -88,12 +88,12 @@ class RosterEntry:
 
 
 class Roster:
-    """All registered members but this one."""
+    """Holds all registered members but this one."""
 
     def __init__(self, signatory: Signatory) -> None:
         self.me = signatory.peer_id
         self.refused = 0
-        """Claims that were forged, out of bounds or about strangers."""
+        """How many claims were forged, out of bounds or from strangers."""
         self._signatory = signatory
         self._entries: dict[PeerId, RosterEntry] = {}
         self._all: list[RosterEntry] = []
@@ -113,7 +113,7 @@ class Roster:
     def allow(
         self, peers: Iterable[PeerId], now_s: float, organisations: Mapping[PeerId, str], small: Collection[PeerId] = ()
     ) -> tuple[list[PeerId], list[PeerId]]:
-        """Exactly ``peers`` are registered; gives back who is new and who is gone."""
+        """Registers exactly ``peers``. Returns those that are new, and those that are gone."""
         # In their order: a set's differs from process to process, and a simulation shall replay in another one.
         wanted = {peer: None for peer in peers if peer != self.me}
         gone = [peer for peer in self._entries if peer not in wanted]
@@ -136,7 +136,10 @@ class Roster:
         return {self._organisations.get(peer, "") for peer in peers}
 
     def sample(self, rng: random.Random, count: int, fits: Callable[[RosterEntry], bool]) -> list[PeerId]:
-        """Up to ``count`` random members that fit. Among many it draws rather than look at all: it is done 5 times a second."""
+        """Returns up to ``count`` random members that fit.
+
+        Among many it draws instead of scanning, as it runs 5 times a second.
+        """
         if len(self._all) > DRAWS * count:
             drawn = [entry.peer for entry in rng.sample(self._all, DRAWS * count) if fits(entry)]
             if len(drawn) >= count:
@@ -146,7 +149,7 @@ class Roster:
 
     @property
     def size(self) -> int:
-        """Registered members, this one included."""
+        """How many members are registered, this one included."""
         return len(self._entries) + 1
 
     @property
@@ -168,15 +171,15 @@ class Roster:
         return self._organisations.get(self.me, "") in accusing or len(accusing) >= self._organisations_for_death
 
     def living(self) -> int:
-        """Members believed to be up, this one included."""
+        """Returns how many members are believed to be up, this one included."""
         return 1 + sum(entry.state in (PeerState.ALIVE, PeerState.SUSPECT) for entry in self)
 
     def linked(self) -> int:
-        """Members that this one is connected to, itself included."""
+        """Returns how many members this one is connected to, itself included."""
         return 1 + sum(entry.link == "up" for entry in self)
 
     def weigh(self, signed: Signed, now_s: float) -> Statement | None:
-        """The claim if it says something new and its author may say it; verified. Else None.
+        """Returns the verified claim if it says something new and its author may say it; else None.
 
         Whether it is new is decided first: most gossip is old, and a signature check costs 0.1 ms.
         """
@@ -219,5 +222,5 @@ class Roster:
         return len(accusing) < DEATH_ACCUSERS_MAX and self._organisations.get(author, "") not in accusing
 
     def testimony(self) -> tuple[Signed, ...]:
-        """Everything known, as its authors signed it: each subject's own claim before its accusations."""
+        """Returns all known claims, as their authors signed them: each subject's own claim before its accusations."""
         return tuple(signed for entry in self for signed in (entry.own, *entry.accusations()) if signed is not None)

@@ -9,7 +9,7 @@ from veil.wire.codec import decode
 from veil.wire.signed import Signed, open_signed, sign
 
 CLAIM_MAX_BYTES = 512
-"""A claim with full metadata is below 400."""
+"""The size limit for a claim. One with full metadata is below 400 bytes."""
 
 
 class Signatory(Protocol):
@@ -20,7 +20,7 @@ class Signatory(Protocol):
     def sign(self, claim: Statement) -> Signed: ...
 
     def read(self, signed: Signed) -> Statement:
-        """What it says, not yet verified. Raises WireInvalid."""
+        """Returns the claim without verifying it. Raises WireInvalid."""
         ...
 
     def check(self, signed: Signed) -> None:
@@ -29,7 +29,7 @@ class Signatory(Protocol):
 
 
 class KeySignatory:
-    """With the node's Ed25519 key, in the domain of one cluster."""
+    """Signs and checks claims with the node's Ed25519 key, in the domain of one cluster."""
 
     def __init__(self, identity: Identity, cluster: ClusterId) -> None:
         self.peer_id = identity.peer_id

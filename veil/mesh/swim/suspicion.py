@@ -1,7 +1,7 @@
 """Computes how long a member is suspected before this one declares it dead.
 
 Lifeguard (Dadgar et al., 2017, section IV.B): it starts at the longest and shrinks, logarithmically, with each independent
-accuser, to the shortest. A member that sees failures nobody else sees is probably the one that is ill. The figures are in
+accuser, to the shortest. A member that sees failures which no other sees is probably the one that is ill. The figures are in
 :mod:`veil.mesh.swim.preset`.
 """
 
@@ -17,11 +17,11 @@ class Suspicion:
     shortest_s: float
     longest_s: float
     confirmations_wanted: int
-    """Accusers besides the first at which it lasts no longer than the shortest."""
+    """With this many accusers besides the first, the suspicion lasts only the shortest time."""
     accusers: int = 1
 
     def ends_s(self) -> float:
-        """When it ends, as of now."""
+        """Returns when the suspicion ends, given the accusers so far."""
         confirmations = max(0, self.accusers - 1)
         if self.confirmations_wanted < 1:
             return self.since_s + self.shortest_s
@@ -29,5 +29,5 @@ class Suspicion:
         return self.since_s + max(self.shortest_s, self.longest_s - share * (self.longest_s - self.shortest_s))
 
     def forgive(self, lateness_s: float) -> None:
-        """This process itself stood still for so long: the suspected one gets the time back."""
+        """Gives the suspected member back the time for which this process itself stood still."""
         self.since_s += lateness_s

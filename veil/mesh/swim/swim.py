@@ -1,12 +1,12 @@
 """SWIM with Lifeguard as a pure state machine: frames and time go in, frames and changes come out.
 
-It owns no socket, clock or task. Whoever drives it calls :meth:`Swim.receive` for each frame, :meth:`Swim.tick` when
-:meth:`Swim.wake_s` has come, and carries out the effects it is given back. Time is in seconds, near the Unix epoch's (for
-incarnations) and never goes back. Randomness is injected, so that a simulation replays from its seed.
+It owns no socket, clock or task. Its driver calls :meth:`Swim.receive` for each frame, :meth:`Swim.tick` when :meth:`Swim.wake_s`
+has come, and carries out the effects it is given back. Time is in seconds, near the Unix epoch's (for incarnations) and never
+goes back. Randomness is injected, so that a simulation replays from its seed.
 
 SWIM: Das, Gupta, Motivala 2002. Lifeguard: Dadgar, Phillips, Currey 2017. Departures: claims are signed
-(:mod:`veil.mesh.swim.roster`); a member that hears of a suspicion checks for itself before it joins in, so that k accusers
-are k observations; a member pings an accused one itself before it believes them; and who learns that somebody is not what it was
+(:mod:`veil.mesh.swim.roster`); a member that hears of a suspicion checks for itself before it joins in, so that k accusers are k
+observations; a member pings an accused one itself before it believes them; and a member that learns of another's changed state
 tells others at once, not with the next gossip.
 """
 
@@ -30,21 +30,25 @@ from veil.types import PeerId
 from veil.wire.signed import Signed
 
 ANNOUNCE_INTERVAL_S = 1.0
-"""New metadata is announced at most so often: incarnations then never outrun the clock."""
+"""New metadata is announced at most this often: incarnations then never outrun the clock."""
 
 LATE_SHARE = 0.25
 LATE_AWARENESS = 3
-"""Who is told the time so late, in shares of a ping's timeout, has not the processor it needs: it waits up to four times as
-long for others, who may be in the same machine or the same storm."""
+"""A member whose tick is late by this share of a ping's timeout lacks processor time, and raises its awareness score.
+
+It then waits up to four times as long for others, which may be on the same machine or under the same load.
+"""
 
 CONFIRMERS = 8
-"""About so many members check for themselves when they hear of a suspicion, however many there are: of those that have met the
-suspected one, who are as many as this member has met."""
+"""About this many members probe a suspected member themselves when they hear of the suspicion, however large the cluster.
+
+They are drawn from those that have met it, and this member takes its own count of connections for their number.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class SendFrame:
-    """Give ``frame`` to ``peer``; losing it is allowed."""
+    """Asks the driver to send ``frame`` to ``peer``. It may be lost."""
 
     peer: PeerId
     frame: SwimFrame
@@ -52,7 +56,7 @@ class SendFrame:
 
 @dataclass(frozen=True, slots=True)
 class MemberChange:
-    """A member (possibly this one) is not what it was: its state, incarnation or metadata."""
+    """Reports that the state, incarnation or metadata of a member, possibly this one, has changed."""
 
     member: Member
 
@@ -61,7 +65,7 @@ Effect = SendFrame | MemberChange
 
 
 class Swim:
-    """This member's part of the protocol."""
+    """Runs this member's part of the protocol."""
 
     def __init__(self, *, preset: Preset, signatory: Signatory, rng: random.Random, now_s: float) -> None:
         self.roster = Roster(signatory)
@@ -77,19 +81,19 @@ class Swim:
         self._incarnation = max(1, int(now_s))
         self._metadata = b""
         self._announced_s = now_s
-        self._hurried_s = -math.inf
+        self._gossiped_early_s = -math.inf
         self._announcing = False
         self._left = False
         self._prober = Prober(
             preset=preset, roster=self.roster, awareness=self.awareness, timers=self._timers, rng=rng, send=self._send
         )
         self._prober.on_failure = self._accuse
-        self._own = self._speak("alive")
+        self._own = self._sign_own_claim("alive")
         self._timers.at(now_s + rng.uniform(0, preset.probe_interval_s), self._probe)
         self._timers.at(now_s + rng.uniform(0.5, 1.5) * preset.push_pull_interval_s, self._push_pull)
 
     def wake_s(self) -> float | None:
-        """When :meth:`tick` is next needed."""
+        """Returns when :meth:`tick` is next needed."""
         return self._timers.next_s()
 
     def tick(self, now_s: float) -> list[Effect]:
@@ -105,7 +109,7 @@ class Swim:
         return self._drain(now_s)
 
     def receive(self, sender: PeerId, frame: SwimFrame, now_s: float) -> list[Effect]:
-        """Takes in one frame that ``sender`` (authenticated) sent."""
+        """Handles one frame from the authenticated ``sender``."""
         entry = self.roster.get(sender)
         if entry is None or self._left:
             return []
@@ -119,7 +123,7 @@ class Swim:
         elif frame.kind == "probe":
             self._prober.relay(sender, frame.sequence, PeerId(frame.target), now_s)
         elif frame.kind == "pull":
-            self._give_all(sender, "push")
+            self._send_whole_state(sender, "push")
         return self._drain(now_s)
 
     def allow(
@@ -129,7 +133,7 @@ class Swim:
         organisations: Mapping[PeerId, str] | None = None,
         small: Collection[PeerId] = (),
     ) -> list[Effect]:
-        """Exactly these are registered from now on. Those without one of ``organisations``, this member too, count as one."""
+        """Registers exactly ``peers``. Members that ``organisations`` does not list, this one too, count as one organisation."""
         _, gone = self.roster.allow(peers, now_s, organisations or {}, small)
         for peer in gone:
             self._news.forget(peer)
@@ -137,20 +141,23 @@ class Swim:
         return self._drain(now_s)
 
     def connected(self, peer: PeerId, now_s: float) -> list[Effect]:
-        """A connection to ``peer`` was made: exchange everything, which is how a member joins. The smaller ID begins."""
+        """Notes a new connection to ``peer``.
+
+        The two exchange their whole state, which is how a member joins; the smaller ID begins.
+        """
         entry = self.roster.get(peer)
         if entry is not None and not self._left:
             entry.link, entry.direct = "up", "heard"
             if self._me < peer:
-                self._give_all(peer, "pull")
+                self._send_whole_state(peer, "pull")
         return self._drain(now_s)
 
     def disconnected(self, peer: PeerId, now_s: float) -> list[Effect]:
-        """The connection to ``peer`` ended: a hint, never a proof. It is probed at once.
+        """Notes that the connection to ``peer`` has ended, and probes it at once. That end is a hint, never a proof.
 
         Until there is a new connection, a suspicion that this member comes to by its own probe is shorter: kernels end the
-        connections of a killed process within milliseconds, and whoever lives dials again. That k members say so still
-        takes k whose own connection ended.
+        connections of a killed process within milliseconds, and a living peer dials again. An early death still takes k members
+        whose own connection ended.
         """
         entry = self.roster.get(peer)
         if entry is not None and not self._left:
@@ -160,13 +167,13 @@ class Swim:
         return self._drain(now_s)
 
     def unreachable(self, peer: PeerId) -> None:
-        """There is no connection to ``peer``, and none could be made: it is for others to say whether it lives."""
+        """Notes that no connection to ``peer`` could be made. Other members have to say whether it lives."""
         entry = self.roster.get(peer)
         if entry is not None and entry.link == "none":
             entry.link = "failed"
 
     def set_metadata(self, metadata: bytes, now_s: float) -> list[Effect]:
-        """Announced now, or as soon as ANNOUNCE_INTERVAL_S allows. Raises LimitExceeded."""
+        """Sets the metadata, which is announced as soon as ANNOUNCE_INTERVAL_S allows. Raises LimitExceeded."""
         if len(metadata) > METADATA_MAX_BYTES:
             raise LimitExceeded(
                 f"metadata of {len(metadata)} bytes; at most METADATA_MAX_BYTES={METADATA_MAX_BYTES} are accepted"
@@ -178,8 +185,8 @@ class Swim:
         return self.tick(now_s)
 
     def leave(self, now_s: float) -> list[Effect]:
-        """Tells everybody that this member goes on purpose. After it, the machine does nothing more."""
-        self._own = self._speak("left")
+        """Tells all members that this one leaves on purpose. After that, the machine does nothing more."""
+        self._own = self._sign_own_claim("left")
         for entry in self.roster:
             if entry.state in (PeerState.ALIVE, PeerState.SUSPECT):
                 self._effects.append(SendFrame(entry.peer, SwimFrame(kind="gossip", claims=(self._own,))))
@@ -187,7 +194,7 @@ class Swim:
         return self._drain(now_s)
 
     def members(self) -> list[Member]:
-        """Everybody registered, this member first."""
+        """Returns all registered members, this one first."""
         state = PeerState.LEFT if self._left else PeerState.ALIVE
         own = Member(peer=self._me, state=state, incarnation=self._incarnation, metadata=self._metadata)
         return [own, *(entry.member() for entry in self.roster)]
@@ -207,16 +214,16 @@ class Swim:
             self._apply(entry, claim, signed, now_s)
 
     def _apply(self, entry: RosterEntry, claim: Statement, signed: Signed, now_s: float) -> None:
-        """Takes a claim that :meth:`Roster.weigh` found to be news."""
+        """Applies a claim that :meth:`Roster.weigh` found to be new."""
         before, author = entry.member(), PeerId(signed.signer)
         self._news.add(entry.peer, claim.kind, author, signed)
         if claim.kind in ("alive", "left"):
             entry.renew(claim, signed)
         else:
             self._count_accusation(entry, claim, author, signed, now_s)
-        self._tell_change(entry, before, now_s)
+        self._report_change(entry, before, now_s)
 
-    def _tell_change(self, entry: RosterEntry, before: Member, now_s: float) -> None:
+    def _report_change(self, entry: RosterEntry, before: Member, now_s: float) -> None:
         if entry.member() != before:
             self._effects.append(MemberChange(entry.member()))
         if entry.state is not before.state or not before.incarnation:
@@ -246,7 +253,7 @@ class Swim:
     def _watch(self, entry: RosterEntry, suspicion: Suspicion, now_s: float) -> None:
         """Pings a suspected member until it refutes or is silent. It begins with the suspicion, so it delays no death.
 
-        The ping carries the accusations. No other member's ack counts for it, and its failure accuses nobody.
+        The ping carries the accusations. No other member's ack counts for it, and its failure makes no accusation.
         """
 
         def look(now_s: float) -> None:
@@ -256,7 +263,7 @@ class Swim:
             entry.direct = "silent" if entry.direct == "asked" else entry.direct
             if self.roster.is_dead(entry):
                 entry.state, entry.suspicion = PeerState.DEAD, None
-                self._tell_change(entry, before, now_s)
+                self._report_change(entry, before, now_s)
             else:
                 self._watch(entry, suspicion, now_s)
 
@@ -267,7 +274,7 @@ class Swim:
         self._timers.at(now_s + self.awareness.scale(timeout_s), look)
 
     def _refute(self, claim: Statement, signed: Signed, now_s: float) -> None:
-        """An accusation, or a claim of an earlier life of this member: outbid it."""
+        """Answers an accusation, or a claim of this member from before a restart, with a higher incarnation."""
         if claim.kind in ("suspect", "dead"):
             if claim.incarnation != self._incarnation:
                 return
@@ -279,7 +286,7 @@ class Swim:
 
     # What this member says
 
-    def _speak(self, kind: str) -> Signed:
+    def _sign_own_claim(self, kind: str) -> Signed:
         metadata = self._metadata if kind == "alive" else b""
         claim = Statement(kind=kind, peer=self._me, incarnation=self._incarnation, metadata=metadata)  # type: ignore[arg-type]
         signed = self._signatory.sign(claim)
@@ -292,16 +299,16 @@ class Swim:
         self._announcing = False
         self._announced_s = now_s
         self._incarnation += 1
-        self._own = self._speak("alive")
+        self._own = self._sign_own_claim("alive")
         self._effects.append(MemberChange(self.members()[0]))
 
     def _accuse(self, entry: RosterEntry, now_s: float) -> None:
-        """This member's own probe of ``entry`` failed."""
+        """Suspects ``entry``, because this member's own probe of it has failed."""
         if entry.incarnation == 0 or self._me in entry.suspects or entry.state not in (PeerState.ALIVE, PeerState.SUSPECT):
             return
-        self._say_of(entry, "suspect", now_s)
+        self._make_accusation(entry, "suspect", now_s)
 
-    def _say_of(self, entry: RosterEntry, kind: str, now_s: float) -> None:
+    def _make_accusation(self, entry: RosterEntry, kind: str, now_s: float) -> None:
         claim = Statement(kind=kind, peer=entry.peer, incarnation=entry.incarnation)  # type: ignore[arg-type]
         self._apply(entry, claim, self._signatory.sign(claim), now_s)
 
@@ -314,19 +321,19 @@ class Swim:
             elif self._me not in entry.suspects:
                 self._prober.probe(entry, now_s)
             elif self._me not in entry.deaths:
-                self._say_of(entry, "dead", now_s)
+                self._make_accusation(entry, "dead", now_s)
 
         self._timers.at(suspicion.ends_s(), end)
 
     def _send(self, peer: PeerId, frame: SwimFrame) -> None:
-        """With news on its back; a member under suspicion hears of it first (Lifeguard's buddy system)."""
+        """Sends a frame with queued claims attached. A suspected member gets its accusations first (Lifeguard's buddy system)."""
         entry = self.roster.get(peer)
         accusations = entry.accusations() if entry is not None else ()
         news = self._news.take(self._preset.retransmits(self.roster.size))
         carried = SwimFrame(kind=frame.kind, sequence=frame.sequence, target=frame.target, claims=(*accusations, *news))
         self._effects.append(SendFrame(peer, carried))
 
-    def _give_all(self, peer: PeerId, kind: str) -> None:
+    def _send_whole_state(self, peer: PeerId, kind: str) -> None:
         claims = (self._own, *self.roster.testimony())
         self._effects.append(SendFrame(peer, SwimFrame(kind=kind, claims=claims)))  # type: ignore[arg-type]
 
@@ -344,14 +351,17 @@ class Swim:
             self._pass_on()
 
     def _pass_on(self) -> None:
-        for peer in self.roster.sample(self._rng, self._preset.gossip_nodes, _hears):
+        for peer in self.roster.sample(self._rng, self._preset.gossip_nodes, _is_reachable):
             if self._news:
                 self._send(peer, SwimFrame(kind="gossip"))
 
     def _hurry(self, now_s: float) -> None:
-        """Passes on at once that somebody came, went or is suspected; at most doubles the gossip, whatever happens at once."""
-        if now_s - self._hurried_s >= self.awareness.scale(self._preset.gossip_interval_s):
-            self._hurried_s = now_s
+        """Passes on at once that a member came, went or is suspected.
+
+        That at most doubles the gossip, whatever happens at once.
+        """
+        if now_s - self._gossiped_early_s >= self.awareness.scale(self._preset.gossip_interval_s):
+            self._gossiped_early_s = now_s
             self._pass_on()
 
     def _push_pull(self, now_s: float) -> None:
@@ -360,10 +370,10 @@ class Swim:
         self._timers.at(now_s + self._rng.uniform(0.5, 1.5) * self._preset.push_pull_interval_s, self._push_pull)
         # The dead are asked too: one that was only cut off hears that it was given up, and refutes.
         for peer in self.roster.sample(self._rng, 1, _is_pulled):
-            self._give_all(peer, "pull")
+            self._send_whole_state(peer, "pull")
 
     def _forgive(self, lateness_s: float) -> None:
-        """This process stood still (SIGSTOP, a suspended machine): what it did not hear meanwhile proves nothing."""
+        """Discounts the time for which this process stood still (SIGSTOP, a suspended machine): silence in it proves nothing."""
         self.awareness.add(self._preset.awareness_max)
         self._prober.forget()
         for entry in self.roster:
@@ -372,7 +382,7 @@ class Swim:
                 entry.direct = "heard"
 
     def _drain(self, now_s: float) -> list[Effect]:
-        """What is to be done; while there is news, gossip goes on, more slowly from a member in bad health."""
+        """Returns the pending effects. While there is news it schedules gossip, more slowly for a member in bad health."""
         if self._news and not self._gossiping and not self._left:
             self._gossiping = True
             self._timers.at(now_s + self.awareness.scale(self._preset.gossip_interval_s), self._gossip)
@@ -385,6 +395,6 @@ def _is_pulled(entry: RosterEntry) -> bool:
     return entry.link == "up" and entry.state is not PeerState.LEFT and not entry.is_small
 
 
-def _hears(entry: RosterEntry) -> bool:
-    """Whether what is sent to it arrives, as far as is known here: news told to nobody would count as told."""
+def _is_reachable(entry: RosterEntry) -> bool:
+    """True if frames reach the member, as far as is known here. News that was sent in vain would count as passed on."""
     return entry.link == "up" and entry.state in PROBED

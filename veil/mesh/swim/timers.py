@@ -5,11 +5,14 @@ import itertools
 from collections.abc import Callable
 
 Action = Callable[[float], None]
-"""Is given the present time."""
+"""Such a function is called with the present time."""
 
 
 class Timers:
-    """Ordered by time, then by when they were set. Nothing is ever cancelled: an action checks whether it still applies."""
+    """Orders actions by time, then by when they were set.
+
+    Nothing is ever cancelled: an action checks whether it still applies.
+    """
 
     def __init__(self) -> None:
         self._heap: list[tuple[float, int, Action]] = []
@@ -19,11 +22,11 @@ class Timers:
         heapq.heappush(self._heap, (time_s, next(self._count), action))
 
     def next_s(self) -> float | None:
-        """When the next action is due."""
+        """Returns when the next action is due."""
         return self._heap[0][0] if self._heap else None
 
     def pop_due(self, now_s: float) -> Action | None:
-        """The earliest action that is due, taken off the queue."""
+        """Takes the earliest action that is due off the queue, and returns it."""
         if self._heap and self._heap[0][0] <= now_s:
             return heapq.heappop(self._heap)[2]
         return None

@@ -24,10 +24,9 @@ TLS = 0x16
 """The first byte of a handshake (RFC 8446, section 5.1)."""
 
 ADDRESS = Rate(128, 8.0)
-"""This limits the handshakes from one address that have not identified a member yet; each costs about a millisecond of a
-processor.
+"""This limits the handshakes from one address that have not identified a member yet.
 
-A member has at most 32 under way, and others may be behind the same address.
+Each costs about a millisecond of a processor. A member has at most 32 under way, and others may be behind the same address.
 """
 
 TOTAL = Rate(1024, 128.0)

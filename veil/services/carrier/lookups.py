@@ -222,7 +222,7 @@ class Lookups:
 
     @functools.cached_property
     def host_ports(self) -> dict[int, HostPort]:
-        """What each port of this machine leads to. Of two services with the same one the first by name has it."""
+        """What each port of this machine leads to. Of two services with the same port, the first by name gets it."""
         own = [
             (port, HostPort(_called(service), port))
             for service in self.state.services

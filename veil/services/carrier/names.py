@@ -241,7 +241,10 @@ def addresses_in(answer: Message) -> Iterator[str]:
 
 
 def _is_hidden(address: str) -> bool:
-    """True for an inside address, unless it is a public one of this machine: there an Instance reaches published ports."""
+    """True for an inside address, unless it is a public address of this machine.
+
+    At such an address an Instance reaches its namespace's published ports.
+    """
     parsed, machine = ip_address(address), this_machine()
     return is_private(parsed) if parsed in machine.addresses else is_inside(parsed, machine)
 

@@ -49,7 +49,10 @@ log = logging.getLogger(__name__)
 
 LOOK_S = 1.0
 ALONE_S = 86400.0
-"""How long the carrier admits other nodes while its own is down. Home nodes stop naming that node's replicas after seconds."""
+"""How long the carrier admits other nodes while its own node is down.
+
+Home nodes stop naming the replicas of such a node after some seconds.
+"""
 
 
 class CurrentLookups:

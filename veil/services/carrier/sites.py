@@ -1,8 +1,8 @@
-"""Serves the sites of this machine: haproxy takes their requests, and hands each connection on to a service.
+"""Serves the sites of this machine: haproxy accepts their requests, and hands each connection on to a service.
 
-It is a process of its own, which outlives those that carry connections as they outlive the node: a newer one finds it by its
-record, and gives it a new configuration. haproxy takes that without closing a port or a connection. It runs only while there is a
-site, and is needed for nothing else.
+haproxy is a process of its own, which outlives carriers as they outlive the node. A newer carrier finds it by its record, and
+gives it a new configuration. haproxy loads that without closing a port or a connection. It runs only while there is a site, and
+is needed for nothing else.
 """
 
 import asyncio
@@ -54,28 +54,28 @@ class Sites:
         self._directory = beside / DIRECTORY
         self._servers: dict[str, asyncio.Server] = {}
         self._given: dict[str, str] = {}
-        """What haproxy was last told by this process."""
+        """The files that this process last gave to haproxy."""
 
     async def sync(self) -> None:
-        """Serve exactly the sites that are known, and say how that goes."""
+        """Serves exactly the known sites, and writes the status."""
         try:
-            trim(self._beside / SITES_LOG)  # here, because haproxy goes on without the node
+            trim(self._beside / SITES_LOG)  # here, because haproxy keeps running without the node
         except OSError as error:
             log.info("%s cannot be trimmed: %s", SITES_LOG, error.strerror)
         state, status = self._lookups().state, proxy.read_status(self._beside)
         if not state.sites:
             self.close()
             await asyncio.to_thread(proxy.stop, self._beside)
-            self._given, now = {}, ProxyStatus()
+            self._given, new_status = {}, ProxyStatus()
         else:
             try:
-                now = await self._serve(state, status)
+                new_status = await self._serve(state, status)
             except (OSError, ContainerFailed) as error:
-                now = self._failed(status.ports, error)
-        if now != status:
-            if now.reason:
-                log.warning("sites: %s: %s", now.reason, now.message)
-            proxy.write_status(self._beside, now)
+                new_status = self._failed(status.ports, error)
+        if new_status != status:
+            if new_status.reason:
+                log.warning("sites: %s: %s", new_status.reason, new_status.message)
+            proxy.write_status(self._beside, new_status)
 
     def close(self) -> None:
         """Closes this process's sockets and leaves haproxy to the next process."""
@@ -89,14 +89,14 @@ class Sites:
         proxy.stop(self._beside)
 
     async def _serve(self, state: CarrierState, status: ProxyStatus) -> ProxyStatus:
-        """Raises OSError, ContainerFailed."""
+        """Starts or reconfigures haproxy for the state's sites, and returns the status. Raises OSError, ContainerFailed."""
         program = shutil.which(PROGRAM, path=search_path())
         if program is None:
             return ProxyStatus(reason="HaproxyMissing", message="there is no haproxy on this machine")
         await self._listen({socket_of(route): route for site in state.sites for route in site.ways if route.port})
         process = proxy.running(self._beside)
-        had = status.ports if process is not None else ()
-        ports = WebPorts(*(port if port in had or _is_free(port) else 0 for port in state.site_ports))
+        held_ports = status.ports if process is not None else ()
+        ports = WebPorts(*(port if port in held_ports or _is_free(port) else 0 for port in state.site_ports))
         if usable := tuple(port for port in ports if port):
             wanted = files(state, directory=self._directory, ports=ports, user=_worker(), has_ipv6=_has_ipv6())
             if process is None or wanted != self._given:
@@ -104,7 +104,8 @@ class Sites:
                 try:
                     await self._load(program, wanted, process)
                     await self._until_open(list(usable))
-                except ContainerFailed as error:  # a slow haproxy may still open them, and is no other program then
+                # A slow haproxy may still open the ports; they must not count as another program's then.
+                except ContainerFailed as error:
                     return self._failed(usable, error)
                 self._given = wanted
         taken = [str(port) for port in state.site_ports if port not in ports]
@@ -116,22 +117,25 @@ class Sites:
         return ProxyStatus(ports if proxy.running(self._beside) else (), "NotListening", str(error))
 
     async def _write(self, program: str, wanted: dict[str, str]) -> None:
-        """Raises ContainerFailed for what haproxy does not take: it goes on with what it has."""
-        new = self._directory.with_name(f".{DIRECTORY}.new")
-        shutil.rmtree(new, ignore_errors=True)
-        new.mkdir(mode=0o700)
+        """Checks and writes haproxy's files.
+
+        Raises ContainerFailed if haproxy refuses them; it then keeps its old configuration.
+        """
+        draft = self._directory.with_name(f".{DIRECTORY}.new")
+        shutil.rmtree(draft, ignore_errors=True)
+        draft.mkdir(mode=0o700)
         for name, text in wanted.items():
-            (new / name).touch(mode=0o600)
-            (new / name).write_text(text.replace(f"{self._directory}/", f"{new}/"))
-        await _check(program, new / CONFIGURATION)
-        shutil.rmtree(new)
+            (draft / name).touch(mode=0o600)
+            (draft / name).write_text(text.replace(f"{self._directory}/", f"{draft}/"))
+        await _check(program, draft / CONFIGURATION)
+        shutil.rmtree(draft)
         self._given = {}  # a slow haproxy may read the new files after this process has given up on it
         for name, text in wanted.items():
             (self._directory / name).touch(mode=0o600)
             (self._directory / name).write_text(text)
 
     async def _load(self, program: str, wanted: dict[str, str], process: ProcessId | None) -> None:
-        """Has haproxy read the written files. Raises ContainerFailed."""
+        """Makes haproxy read the written files, and starts it if need be. Raises ContainerFailed."""
         if process is not None:
             await proxy.renew(process)
         else:
@@ -143,7 +147,7 @@ class Sites:
                 old.unlink()
 
     async def _until_open(self, ports: list[int]) -> None:
-        """Raises ContainerFailed when haproxy does not stay, or does not listen."""
+        """Waits until haproxy listens at ``ports``. Raises ContainerFailed if it ends, or does not listen in time."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(CHECK_S):
                 while proxy.running(self._beside) is not None:
@@ -171,51 +175,51 @@ async def _check(program: str, configuration: Path) -> None:
     command = [program, "-c", "-f", str(configuration)]
     process = await subprocesses.start(*command, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.STDOUT)
     try:
-        said, _ = await subprocesses.finish(process, deadline_s=CHECK_S)
+        output, _ = await subprocesses.finish(process, deadline_s=CHECK_S)
     except TimeoutError as error:
         raise ContainerFailed("haproxy does not answer", hint="check that `haproxy -v` works") from error
     if process.returncode:
-        lines = [line for line in said.decode(errors="replace").splitlines() if "[ALERT]" in line]
+        lines = [line for line in output.decode(errors="replace").splitlines() if "[ALERT]" in line]
         raise ContainerFailed(f"haproxy refuses its configuration: {(lines or ['it does not say why'])[0]}")
 
 
 def _bound(sockets: Path, name: str) -> socket.socket:
     """Binds a socket that all who can enter the directory may connect to: the worker has no rights outside."""
-    made = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+    listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     inside = os.open(sockets, os.O_PATH | os.O_DIRECTORY)
     try:
         short = f"/proc/self/fd/{inside}/{name}"  # a path that is bound has 108 bytes at most
         with contextlib.suppress(FileNotFoundError):
             os.unlink(f"{short}.new")
-        made.bind(f"{short}.new")
+        listener.bind(f"{short}.new")
         os.chmod(f"{short}.new", 0o666)  # noqa: S103
         os.rename(f"{short}.new", short)  # noqa: TID251 - a socket
     except OSError:
-        made.close()
+        listener.close()
         raise
     finally:
         os.close(inside)
-    return made
+    return listener
 
 
 def _is_free(port: int) -> bool:
-    with socket.socket(socket.AF_INET, socket.SOCK_STREAM) as trying:
-        trying.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    with socket.socket(socket.AF_INET, socket.SOCK_STREAM) as probe:
+        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
-            trying.bind(("0.0.0.0", port))  # noqa: S104 - to see whether it can be had
+            probe.bind(("0.0.0.0", port))  # noqa: S104 - to see whether it can be had
         except OSError:
             return False
     return True
 
 
 def _answers(port: int) -> bool:
-    with socket.socket(socket.AF_INET, socket.SOCK_STREAM) as trying:
-        return trying.connect_ex(("127.0.0.1", port)) == 0
+    with socket.socket(socket.AF_INET, socket.SOCK_STREAM) as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
 
 
 def _has_ipv6() -> bool:
-    with contextlib.suppress(OSError), socket.socket(socket.AF_INET6, socket.SOCK_STREAM) as trying:
-        trying.bind(("::", 0))
+    with contextlib.suppress(OSError), socket.socket(socket.AF_INET6, socket.SOCK_STREAM) as probe:
+        probe.bind(("::", 0))
         return True
     return False
 

@@ -1,8 +1,8 @@
 """Lets a newer process take the ports of an older one without losing the clients that connect meanwhile.
 
 Both listen at the same port for a while. The kernel would share new connections out among them, and reset those that the older
-one has not taken when it closes. So all are led to the newer one first, and the older one closes when it has taken the rest.
-Source: socket(7), SO_ATTACH_REUSEPORT_CBPF.
+one has not accepted when it closes. So all are led to the newer one first, and the older one closes when it has accepted the
+rest. Source: socket(7), SO_ATTACH_REUSEPORT_CBPF.
 """
 
 import ctypes
@@ -18,7 +18,10 @@ _RETURN = 0x06
 """linux/bpf_common.h: BPF_RET | BPF_K."""
 
 _NEWER = 1
-"""Sockets of a port are counted from 0 in the order in which they began to listen. One that is alone has all in any case."""
+"""This is the newer socket's index. Sockets of a port count from 0 in the order in which they began to listen.
+
+A socket that is alone gets all connections in any case.
+"""
 
 
 def take_over(listener: socket.socket | TransportSocket) -> None:

@@ -29,7 +29,7 @@ from veil.wire.objects import namespace_id
 log = logging.getLogger(__name__)
 
 PORTS_S, PORTS_SOON_S = 0.2, 0.02
-"""How often an Instance's ports are listed: always, and while it sends, for a program may be announcing a new one."""
+"""How often an Instance's ports are listed: normally, and while it sends, because a program may be announcing a new port."""
 
 LISTING_SHARE = 0.02
 """Listing takes at most this share of the time, however many sockets an Instance has."""
@@ -55,10 +55,12 @@ class _HostEnd:
         with contextlib.ExitStack() as stack:
             self._kernel = stack.enter_context(in_namespace(self._path, diagnosis_socket))
             stack.enter_context(in_namespace(self._path, self._tracked.kernel))
-            for protocol in (UDP, TCP):  # the agent waits for the last
-                made = in_namespace(self._path, partial(new_socket, protocol))
-                made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)  # a carrier of another version takes over
-                stack.callback(FlowListener(made, FlowTarget(protocol, *CATCHER), self._on_connection, self._on_datagram).close)
+            for protocol in (UDP, TCP):  # the agent waits for the TCP listener, so it comes last
+                listener = in_namespace(self._path, partial(new_socket, protocol))
+                listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)  # a carrier of another version takes over
+                stack.callback(
+                    FlowListener(listener, FlowTarget(protocol, *CATCHER), self._on_connection, self._on_datagram).close
+                )
             stack.callback(self.flows.close)
             self.close = stack.pop_all().close
 
@@ -85,7 +87,7 @@ class _HostEnd:
             self.flows.carry_datagram(FlowTarget(UDP, *to), listener, sender, data)
 
     async def _dial(self, target: FlowTarget) -> socket.socket:
-        """The other end chooses the port alone."""
+        """Connects to a port of the Instance's own address. The other end of the uplink chooses only the port."""
         return await connected(in_namespace(self._path, partial(new_socket, target.protocol)), self._uplink.address, target.port)
 
     def _on_notice(self, kind: int, _: bytes) -> None:
@@ -135,8 +137,8 @@ class HostedUplinks:
     def sync(self) -> None:
         """Serves exactly the Instances that are here, for nodes that are still their home nodes. Level-triggered."""
         lookups = self._lookups()
-        wanted = {one.instance: one for one in lookups.state.served if one.uplink is not None and not self._is_closed}
-        self._budgets = {one.namespace: self._budgets.get(one.namespace) or FlowBudget() for one in wanted.values()}
+        wanted = {served.instance: served for served in lookups.state.served if served.uplink is not None and not self._is_closed}
+        self._budgets = {served.namespace: self._budgets.get(served.namespace) or FlowBudget() for served in wanted.values()}
         for instance, end in list(self._ends.items()):
             if instance not in wanted or _inode(wanted[instance]) != end.inode:
                 self._ends.pop(instance).close()
@@ -155,7 +157,7 @@ class HostedUplinks:
     async def attach(self, shared: Stream, peer: PeerId, key: ReplicaKey) -> None:
         """Answers a member's request, and serves the stream if that member is a home node. Raises OSError.
 
-        Other members get one answer after one time, whatever runs here.
+        Other members get the same answer after the same delay, whatever runs here.
         """
         until_s = time.monotonic() + ARRIVAL_S
         while not (is_home := peer in self._lookups().homes(key.namespace_id)) or key.text not in self._ends:
@@ -169,7 +171,7 @@ class HostedUplinks:
 
 
 def _inode(served: ServedInstance) -> int:
-    """An Instance that restarts may get a new namespace at the same path."""
+    """Returns the inode of an Instance's network namespace, or 0. After a restart it may have a new one at the same path."""
     try:
         return Path(served.network).stat().st_ino
     except OSError:

@@ -18,7 +18,7 @@ _MESSAGE_MAX_BYTES = 65535
 async def ask_resolver(question: Message, server: str, *, timeout_s: float, port: int = PORT) -> Message:
     """Returns the answer of the resolver with the address ``server``. UDP and TCP may each take ``timeout_s``.
 
-    Raises OSError, also after that time; DNSException for what is no message, ValueError for the wrong one.
+    Raises OSError, also after that time; DNSException for a malformed answer, ValueError for the answer to another question.
     """
     try:
         async with asyncio.timeout(timeout_s):
@@ -32,13 +32,13 @@ async def ask_resolver(question: Message, server: str, *, timeout_s: float, port
 
 
 async def _by_udp(question: Message, server: str, port: int) -> Message:
-    """The socket is new, so its port is one by chance, and connected, so only the server's datagrams arrive."""
+    """Asks by UDP. The socket is new, so its port is random, and connected, so only the server's datagrams arrive."""
     loop = asyncio.get_running_loop()
     family, kind, _, _, address = socket.getaddrinfo(server, port, type=socket.SOCK_DGRAM, flags=socket.AI_NUMERICHOST)[0]  # noqa: TID251 - the machine's resolver
-    with socket.socket(family, kind | socket.SOCK_NONBLOCK) as asking:
-        asking.connect(address)
-        await loop.sock_sendall(asking, question.to_wire())
-        return dns.message.from_wire(await loop.sock_recv(asking, _MESSAGE_MAX_BYTES), raise_on_truncation=True)
+    with socket.socket(family, kind | socket.SOCK_NONBLOCK) as sock:
+        sock.connect(address)
+        await loop.sock_sendall(sock, question.to_wire())
+        return dns.message.from_wire(await loop.sock_recv(sock, _MESSAGE_MAX_BYTES), raise_on_truncation=True)
 
 
 async def _by_tcp(question: Message, server: str, port: int) -> Message:
