@@ -284,9 +284,7 @@ class Agent:
             for kind in ("containers", "initContainers"):
                 listed = desired.spec.get(kind)
                 names = (
-                    [str(entry.get("image")) for entry in listed if isinstance(entry, Mapping)]
-                    if isinstance(listed, list)
-                    else []
+                    [str(item.get("image")) for item in listed if isinstance(item, Mapping)] if isinstance(listed, list) else []
                 )
                 images += [in_scope(name, desired.namespace, desired.line) for name in names]
         return images

@@ -59,8 +59,7 @@ class DatasetRuns:
         await self._end(instance, {id: "It ended; the node did not see how."})
         run = replace(run, entry=replace(run.entry, run=uuid.uuid4().hex[:12]))
         others = self.uses[instance].runs if instance in self.uses else {}
-        # The other containers may still use a grant that was withdrawn since the last look. Keep it, so that they are stopped for
-        # it.
+        # The other containers may still use a grant that was withdrawn since the last look. They have to be stopped for it.
         granted = use.granted | self.uses[instance].granted if others else use.granted
         await self.keep(instance, replace(use, granted=granted, runs={**others, id: run}))
         await self.note(use.datasets, run.entry)
@@ -104,10 +103,7 @@ class DatasetRuns:
                 at_s = (times or {}).get(id, 0.0)
                 end_entry = replace(run.entry, event=RecordEvent.ENDED, detail=words)
                 await self.note(use.datasets, end_entry, at_s if at_s > run.finished_s else 0.0)
-                await self.keep(
-                    instance,
-                    replace(use, runs={other_id: other_run for other_id, other_run in use.runs.items() if other_id != id}),
-                )
+                await self.keep(instance, replace(use, runs={other: kept for other, kept in use.runs.items() if other != id}))
 
 
 def _ending(run: OpenRun, container: Container | None, why: str) -> str:

@@ -153,16 +153,16 @@ def has_ended(
     plan: InstancePlan, there: Mapping[str, Container], histories: Mapping[str, History], healths: Mapping[str, ContainerHealth]
 ) -> bool:
     """True if all containers but the sidecars have ended for good, so that the sidecars may end."""
-    others = [planned for planned in next_containers(plan, there, histories, healths) if not planned.sidecar]
+    others = [other for other in next_containers(plan, there, histories, healths) if not other.sidecar]
     return bool(others) and all(
         final(
             plan,
-            planned,
-            there.get(planned.spec.id),
-            histories.get(planned.name, History()),
-            healths.get(planned.name, ContainerHealth()),
+            other,
+            there.get(other.spec.id),
+            histories.get(other.name, History()),
+            healths.get(other.name, ContainerHealth()),
         )
-        for planned in others
+        for other in others
     )
 
 

@@ -293,7 +293,7 @@ class InstanceReconciler:
         if self._datasets is not None:
             await self._datasets.runs.see(key.text, actual)
         stopping = {planned.name: ContainerHealth(ready=False) for planned in plan.lasting}
-        observation = Observation(
+        seen = Observation(
             histories={planned.name: self._executor.history(key, planned.name) for planned in plan.everything},
             troubles=self._troubles.of(key),
             healths=stopping if plan.is_ending else self._prober.watch(key, plan.lasting, actual),
@@ -302,15 +302,13 @@ class InstanceReconciler:
         )
         refused = self._networks.refused(key.text) if self._networks is not None else ""
         if plan.is_ending:
-            status, cause = ending_status(plan, actual, observation, is_fenced=self._is_fenced(key)), ""
+            status, cause = ending_status(plan, actual, seen, is_fenced=self._is_fenced(key)), ""
         else:
-            status, cause = instance_status(plan, actual, observation, pulling=self._images.pulling_for(key), refused=refused)
+            status, cause = instance_status(plan, actual, seen, pulling=self._images.pulling_for(key), refused=refused)
         address = self._networks.address_of(key.text) if self._networks is not None else ""
-        self._assignments.containers[key] = container_reports(plan, actual, observation, address) + self.ephemeral.reports(
-            key, actual
-        )
+        self._assignments.containers[key] = container_reports(plan, actual, seen, address) + self.ephemeral.reports(key, actual)
         self._assignments.publish(key, status, said=cause)
-        return decide(plan, actual, observation)
+        return decide(plan, actual, seen)
 
     async def remove(self, key: ReplicaKey) -> None:
         """Removes an Instance's containers and files, and forgets it.

@@ -136,15 +136,13 @@ def instance_status(
 
 def ending_status(plan: InstancePlan, actual: Collection[Container], seen: Observation, *, is_fenced: bool) -> InstanceStatus:
     """Returns the status of a Pod with ``once`` that is stopped for good. As in Kubernetes, the exit codes decide its phase."""
-    main_histories = [seen.histories[planned.name] for planned in plan.containers]
-    codes = [history.end.exit_code if history.has_ended else None for history in main_histories]
+    mains = [seen.histories[planned.name] for planned in plan.containers]
+    codes = [history.end.exit_code if history.has_ended else None for history in mains]
     status = partial(
         InstanceStatus, restarts=sum(max(0, history.count) for history in seen.histories.values()), observed_s=int(seen.now_s)
     )
     if running := [container.started_s for container in actual if container.state is ContainerState.RUNNING]:
-        return status(
-            phase="Running" if any(history.started for history in main_histories) else "Creating", started_s=int(max(running))
-        )
+        return status(phase="Running" if any(history.started for history in mains) else "Creating", started_s=int(max(running)))
     if set(codes) == {0} and not is_fenced:
         return status(phase="Succeeded", reason=COMPLETED)
     reason = NODE_LOST if is_fenced else ERROR

@@ -237,10 +237,8 @@ class LibP2PMesh:
         if peer not in self._addresses:
             return ()
         call = next(self._numbers)
-        _, addresses = await self._call(
-            call, Locate(call=call, peer=peer, deadline_ms=_milliseconds(deadline_s)), b"", deadline_s
-        )
-        return tuple(addresses.decode().split())
+        _, reply = await self._call(call, Locate(call=call, peer=peer, deadline_ms=_milliseconds(deadline_s)), b"", deadline_s)
+        return tuple(reply.decode().split())
 
     def members(self) -> list[Member]:
         return with_small_marked([self._own, *self._members.values()], self._small)

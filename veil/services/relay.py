@@ -115,7 +115,7 @@ async def join(program: Stream, far: Stream, pace: Callable[[int], float] | None
     return outcome
 
 
-class _ReadBuffer:
+class _Room:
     """Holds the memory that all connections read into. The first bytes are left free for a frame's head."""
 
     def __init__(self) -> None:
@@ -130,7 +130,7 @@ class _ReadBuffer:
         return self.frame if self.full <= FULL_MAX else self.frame[:RECORD_BYTES]
 
 
-_ROOM = _ReadBuffer()
+_ROOM = _Room()
 
 _TRANSPORT_KEEPS_BUFFER = sys.version_info >= (3, 12)
 """True if a transport keeps the very memory that it could not send at once, and no copy of it."""

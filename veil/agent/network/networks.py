@@ -567,9 +567,8 @@ class Networks:
             if not self._is_read:
                 self._records, self._without_namespace = await asyncio.to_thread(self._load)
                 self._is_read, self._changes = True, self._changes + 1
-                self._awaiting_rules = dict.fromkeys(
-                    self._records, self._changes
-                )  # that agent may have ended before it loaded them
+                # That agent may have ended before it loaded the rules for these records.
+                self._awaiting_rules = dict.fromkeys(self._records, self._changes)
                 self._stale_hosts |= {record.namespace for record in self._records.values()}
 
     def _load(self) -> tuple[dict[str, _Record], set[str]]:
@@ -647,12 +646,8 @@ def _called(record: _Record, *, on_bridge: bool) -> list[str]:
     A reader with a link asks its node for workloads' names, which lead to every node. An Instance of an earlier version that
     lists ports for UDP keeps that name here, because its record does not say which ports.
     """
-    left_to_resolver = () if record.datagrams is True or on_bridge or record.uplink else record.names[1:2]
-    return [
-        name
-        for name in record.names
-        if name not in left_to_resolver and is_host_name(name) and not name.endswith(SERVICES_DOMAIN)
-    ]
+    for_dns = () if record.datagrams is True or on_bridge or record.uplink else record.names[1:2]
+    return [name for name in record.names if name not in for_dns and is_host_name(name) and not name.endswith(SERVICES_DOMAIN)]
 
 
 def _rewrite_hosts(home: Path, lines: bytes, *, aliases_first: bool) -> None:

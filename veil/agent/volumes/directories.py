@@ -147,27 +147,21 @@ def volumes_of(
     for entry in template.get("volumes") or ():
         name = str(entry["name"])
         (kind,) = [kind for kind in VolumeKind if kind.value in entry]
-        settings = entry[kind.value]
-        in_memory = kind in (VolumeKind.CONFIG, VolumeKind.SECRET) or settings.get("medium") == "Memory"
-        source = Path(settings["path"]) if kind is VolumeKind.HOST_PATH else home / ("memory" if in_memory else "disk") / name
-        export = f"{settings['server']}:{settings['path']}" if kind is VolumeKind.NFS else ""
+        spec = entry[kind.value]
+        in_memory = kind in (VolumeKind.CONFIG, VolumeKind.SECRET) or spec.get("medium") == "Memory"
+        source = Path(spec["path"]) if kind is VolumeKind.HOST_PATH else home / ("memory" if in_memory else "disk") / name
+        export = f"{spec['server']}:{spec['path']}" if kind is VolumeKind.NFS else ""
         source = nfs(export) or NOWHERE if export else source
-        dataset = _dataset_name(settings) if kind is VolumeKind.DATASET else ""
+        dataset = _dataset_name(spec) if kind is VolumeKind.DATASET else ""
         source = home / PARTS / f"{name}.dataset" if dataset else source
         if kind is VolumeKind.CLAIM:
-            source = _named_claim(claims, settings, namespace, line) if "name" in settings else claims / f"{name}-{replica}"
-        files = {str(file): str(content).encode() for file, content in (settings.get("files") or {}).items()}
-        files |= {str(file): base64.b64decode(content) for file, content in (settings.get("binary") or {}).items()}
+            source = _named_claim(claims, spec, namespace, line) if "name" in spec else claims / f"{name}-{replica}"
+        files = {str(file): str(content).encode() for file, content in (spec.get("files") or {}).items()}
+        files |= {str(file): base64.b64decode(content) for file, content in (spec.get("binary") or {}).items()}
         parts = [part for file in files for part in file.split("/")]
         if name in volumes or "/" in name or any(part in ("", ".", "..") for part in (name, *parts)):
             raise ValueError("the name of a volume or file is invalid")
-        size = (
-            settings.get("size")
-            if kind is VolumeKind.CLAIM
-            else settings.get("sizeLimit")
-            if kind is VolumeKind.EMPTY_DIR
-            else None
-        )
+        size = spec.get("size") if kind is VolumeKind.CLAIM else spec.get("sizeLimit") if kind is VolumeKind.EMPTY_DIR else None
         limit = 0 if size is None else parse_bytes(size)
         if kind is VolumeKind.CLAIM and (directory := (found or {}).get(name)):
             source, limit = claims.parent / directory.path, max(limit, directory.size_bytes)
@@ -181,24 +175,23 @@ def volumes_of(
             files=files,
             in_memory=in_memory,
             limit_bytes=limit,
-            file_mode=int(settings.get("defaultMode", KUBELET_FILE_MODE if POD_RULES in template else FILE_MODE)) & 0o777
-            | readable,
-            file_modes={str(file): int(mode) & 0o777 | readable for file, mode in (settings.get("modes") or {}).items()},
+            file_mode=int(spec.get("defaultMode", KUBELET_FILE_MODE if POD_RULES in template else FILE_MODE)) & 0o777 | readable,
+            file_modes={str(file): int(mode) & 0o777 | readable for file, mode in (spec.get("modes") or {}).items()},
             file_group=int(group) if has_group else None,
-            read_only=is_of_files or bool(dataset) or bool(settings.get("readOnly", False)),
+            read_only=is_of_files or bool(dataset) or bool(spec.get("readOnly", False)),
             export=export,
             dataset=dataset,
-            must_be=str(settings.get("type", "")).removesuffix("OrCreate") if kind is VolumeKind.HOST_PATH else "",
-            image_files=kind is VolumeKind.CLAIM and bool(settings.get("imageFiles", False)),
+            must_be=str(spec.get("type", "")).removesuffix("OrCreate") if kind is VolumeKind.HOST_PATH else "",
+            image_files=kind is VolumeKind.CLAIM and bool(spec.get("imageFiles", False)),
             places=_places_in(template, name) if is_of_files or kind is VolumeKind.SECRET else {},
             parts={} if files else _parts(home, name, [str(mount["subPath"]) for mount in mounts if mount["name"] == name]),
         )
     return volumes
 
 
-def _dataset_name(settings: Mapping[str, Any]) -> str:
+def _dataset_name(spec: Mapping[str, Any]) -> str:
     """Returns the name of the dataset that a volume's fields give. Raises KeyError, ValueError."""
-    if settings.keys() - {"name", "readOnly"} or not re.fullmatch(DATASET_NAME, name := str(settings["name"])):
+    if spec.keys() - {"name", "readOnly"} or not re.fullmatch(DATASET_NAME, name := str(spec["name"])):
         raise ValueError("a dataset is invalid")
     return name
 
@@ -208,9 +201,9 @@ def _parts(home: Path, volume: str, paths: Iterable[str]) -> dict[str, Path]:
     return {path: home / PARTS / f"{volume}-{sha256('/'.join(parts_of(path)).encode()).hex()[:16]}" for path in paths}
 
 
-def _named_claim(claims: Path, settings: Mapping[str, Any], namespace: str, line: str) -> Path:
+def _named_claim(claims: Path, spec: Mapping[str, Any], namespace: str, line: str) -> Path:
     """Returns the directory of a PersistentVolumeClaim, which lies beside those of workloads."""
-    return claims.with_name(home_name(object_id(namespace, str(settings["name"])), UUID(str(settings["uid"])).hex, line)) / "data"
+    return claims.with_name(home_name(object_id(namespace, str(spec["name"])), UUID(str(spec["uid"])).hex, line)) / "data"
 
 
 @dataclass(frozen=True, slots=True)

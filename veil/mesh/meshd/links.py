@@ -228,11 +228,9 @@ class PeerLinks:
             try:
                 await self._attempt(peer)
             finally:
-                connected_count = self._host.connections()
-                if connected_count > FIRST:
-                    await trio.sleep(
-                        PAUSE_S if connected_count > FEW else min(PAUSE_S, FEW_SHARE * (trio.current_time() - began_s))
-                    )
+                count = self._host.connections()
+                if count > FIRST:
+                    await trio.sleep(PAUSE_S if count > FEW else min(PAUSE_S, FEW_SHARE * (trio.current_time() - began_s)))
 
     async def _mend(self, peer: PeerId) -> None:
         """Makes a connection again, before others that were never made: its absence looks like a death."""

@@ -34,7 +34,10 @@ ACCUSERS_MAX = 8
 DEATH_ACCUSERS_MAX = 3
 
 DRAWS = 4
-"""How many members are drawn for each one wanted, before all are looked at. With three of four up, that nearly always does."""
+"""How many members are drawn for each one wanted, before all are looked at.
+
+With three of four up, that is nearly always enough.
+"""
 
 
 def accusers_for_death(members: int) -> int:

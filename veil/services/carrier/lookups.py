@@ -126,16 +126,14 @@ class Goal(NamedTuple):
         return passes(leaving, backend.name, protocol, port) and passes(entering, self.source.end, protocol, port)
 
 
-def _is_named(backend: ServiceBackend, namespace: str, reach: SiteLimit) -> bool:
+def _is_named(to: ServiceBackend, namespace: str, reach: SiteLimit) -> bool:
     """True if the site's limit names this workload, and the id fits that name.
 
     The owner's home node says what a service leads to. So the check uses the id, by which the connection is made.
 
     A host cannot check which name an alias stands for: there the id only keeps the connection inside the namespace.
     """
-    return backend.called in reach.workloads and backend.object_id == object_id(
-        namespace, backend.name if is_alias(backend.name) else backend.called
-    )
+    return to.called in reach.workloads and to.object_id == object_id(namespace, to.name if is_alias(to.name) else to.called)
 
 
 class HostPort(NamedTuple):
