@@ -3,6 +3,6 @@
 import os
 from importlib.util import find_spec
 
-# Left alone, eth_hash takes Keccak from pycryptodome, which is slower and brings a parser of C along: 2.4 MB.
+# By default eth_hash takes Keccak from pycryptodome, which is slower and also loads a C parser: 2.4 MB.
 if find_spec("sha3"):
     os.environ.setdefault("ETH_HASH_BACKEND", "pysha3")

@@ -21,11 +21,11 @@ PAUSE_MAX_S = 3 * 24 * 3600
 """How long a guardian's pause lasts unless it is ended."""
 
 TURN_S = 120
-"""How long a turn of :meth:`veil.chain.ports.Chain.take_turn` is."""
+"""How long a turn (:meth:`veil.chain.ports.Chain.take_turn`) lasts."""
 
 
 TERMS_NOTICE_S = 7 * 24 * 3600
-"""How long stake terms with a longer period wait at least, if the registry holds ether."""
+"""How long new stake terms that lengthen a period wait at least before they apply, if the registry holds ether."""
 
 
 class Administration(Protocol):
@@ -39,7 +39,7 @@ class Administration(Protocol):
         ...
 
     async def rights_of(self, namespace: NamespaceId, account: Address) -> Right:
-        """Returns ALL for an owner, NONE where there is no namespace."""
+        """Returns the rights of ``account`` in the namespace: ALL for an owner, and NONE if the namespace does not exist."""
         ...
 
     async def set_home_peers(self, namespace: NamespaceId, peers: Sequence[PeerId]) -> None:

@@ -1,6 +1,6 @@
-"""Finds which argument of a call a refusal of the contract is about, by its name in the ABI.
+"""Finds which argument of a call made the contract refuse it, and names that argument as the ABI does.
 
-Most errors are about one argument wherever they occur; those that can be about any (too much, zero) name it themselves.
+Most errors are always about the same argument. Errors that can be about any argument (too much, zero) name it themselves.
 """
 
 import functools
@@ -11,7 +11,7 @@ from eth_utils.abi import function_abi_to_4byte_selector
 
 from veil.chain import artifacts
 
-_ABOUT = {
+_ARGUMENT_OF_ERROR = {
     "AlreadyAnchored": "assignmentHash",
     "BeingDeleted": "id",
     "BondTooLow": "value",
@@ -55,18 +55,18 @@ _ABOUT = {
 
 def wrong_argument(error: str, call: bytes) -> str:
     """Returns the name of the argument of ``call`` (calldata) that ``error`` is about; empty when it is about none of them."""
-    name = _ABOUT.get(error, "")
+    name = _ARGUMENT_OF_ERROR.get(error, "")
     return name if name in _functions().get(call[:4], ()) else ""
 
 
 @functools.cache
 def _functions() -> dict[bytes, tuple[str, ...]]:
     """Maps each selector to the names of its inputs; the ether that goes with a call is named ``value``."""
-    result = {}
+    inputs = {}
     for item in artifacts.load("VeilRegistry").abi:
         if item["type"] == "function":
             names = [part["name"] for part in item["inputs"]]
             if item["stateMutability"] == "payable":
                 names.append("value")
-            result[function_abi_to_4byte_selector(cast(ABIFunction, item))] = tuple(names)
-    return result
+            inputs[function_abi_to_4byte_selector(cast(ABIFunction, item))] = tuple(names)
+    return inputs

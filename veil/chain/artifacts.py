@@ -22,7 +22,7 @@ class Artifact:
 
 @functools.cache
 def load(name: str) -> Artifact:
-    """Returns the artifact ``name`` (``VeilRegistry``, ``ERC1967Proxy``). Raises ConfigInvalid when it is nowhere."""
+    """Returns the artifact ``name`` (``VeilRegistry``, ``ERC1967Proxy``). Raises ConfigInvalid if it is missing."""
     return _load("artifacts", name)
 
 

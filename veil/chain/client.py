@@ -75,35 +75,35 @@ class RegistryChain(OrganisationsClient):
         self._chain_id = 0
         self._judge: Callable[[], Standstill | None] = lambda: None
         self.on_sent: Callable[[str, str], None] = lambda function, result: None
-        """The client calls this with the result of each transaction to the registry: ``mined``, or the error's name."""
+        """The client passes this a call that its account may not make. A receipt means that the call was made another way."""
         self.on_forbidden: Callable[[Address, bytes], Awaitable[SentReceipt | None]] | None = None
         """The client calls this with a call that its account may not make. A receipt says that it was made another way."""
 
     async def start(self) -> None:
         """Checks that the chain answers and the registry is there. Raises ChainUnavailable, ConfigInvalid."""
         await self.endpoints.start()
-        many = {"to": self.registry, "data": "0x" + no_objects().hex()}
-        chain_id, code, taken = await self.endpoints.to_check().batch(
-            [("eth_chainId", []), ("eth_getCode", [self.registry, "latest"]), ("eth_call", [many, "latest"])]
+        empty_batch = {"to": self.registry, "data": "0x" + no_objects().hex()}
+        chain_id, code, batch_answer = await self.endpoints.to_check().batch(
+            [("eth_chainId", []), ("eth_getCode", [self.registry, "latest"]), ("eth_call", [empty_batch, "latest"])]
         )
-        served = int(chain_id.value(str), 16)
-        if self.endpoints.are_unchecked and served != self._chain_id:
+        served_id = int(chain_id.value(str), 16)
+        if self.endpoints.are_unchecked and served_id != self._chain_id:
             raise ConfigInvalid(
-                f"VEIL_CHAIN_RPC leads to chain {served}, and this node started with the state of chain {self._chain_id}",
+                f"VEIL_CHAIN_RPC leads to chain {served_id}, and this node started with the state of chain {self._chain_id}",
                 hint="correct VEIL_CHAIN_RPC, and restart the node",
             )
-        self._chain_id = served
+        self._chain_id = served_id
         if code.value(str) == "0x":
             raise ConfigInvalid(
                 f"there is no contract at {self.registry} on chain {self._chain_id}",
                 hint="check VEIL_CONTRACT_ADDRESS and the RPC endpoint, or deploy with `veil registry deploy`",
             )
-        self._applying.takes_many = _is_known(taken)
+        self._applying.takes_many = _has_function(batch_answer)
         self.cluster = cluster_id(self._chain_id, self.registry)
         self.endpoints.are_unchecked = False
 
     def assume(self, chain_id: int) -> None:
-        """Names the cluster by the chain of an earlier start. Nothing is read or sent until :meth:`start` confirms it."""
+        """Names the cluster by the chain id of an earlier start. Nothing is read or sent until :meth:`start` confirms that id."""
         self._chain_id, self.cluster = chain_id, cluster_id(chain_id, self.registry)
         self.endpoints.are_unchecked = True
 
@@ -148,7 +148,7 @@ class RegistryChain(OrganisationsClient):
             return await self.call(self.registry, self._contract.encode(function, *args), value_wei=value_wei)
 
     async def call(self, to: Address, data: bytes, *, value_wei: int = 0) -> SentReceipt:
-        """Makes a call of the registry or its timelock, by this account or else by :attr:`on_forbidden`."""
+        """Sends a call to the registry or its timelock from this account. If that is forbidden, tries :attr:`on_forbidden`."""
         try:
             return await self._sender.send(to, data, value_wei=value_wei)
         except Forbidden:
@@ -175,7 +175,7 @@ class RegistryChain(OrganisationsClient):
             self.on_sent(function, result)
 
     async def _ask(self, call: bytes) -> bytes:
-        """Returns what the registry would give back to this account."""
+        """Simulates ``call`` from this account, and returns what the registry would return."""
         return await try_call(self.endpoints, self.registry, call, sender=self.operator)
 
     async def _apply(self, call: bytes, left: Callable[[], None]) -> SentReceipt:
@@ -187,7 +187,7 @@ class RegistryChain(OrganisationsClient):
     async def apply_object(
         self, kind: int, object_id: ObjectId, expected: Generation, envelope: bytes, *, finalizers: int = 0
     ) -> Generation:
-        _limit("envelope", envelope, ENVELOPE_MAX_BYTES, "ENVELOPE_MAX_BYTES")
+        _check_size("envelope", envelope, ENVELOPE_MAX_BYTES, "ENVELOPE_MAX_BYTES")
         await load_web3()
         return await self._applying(Application(kind, object_id, expected, envelope, finalizers))
 
@@ -202,11 +202,11 @@ class RegistryChain(OrganisationsClient):
         self, kind: int, object_id: ObjectId, state: ObjectState, envelopes: Sequence[bytes], *, finalizers: int
     ) -> Generation:
         for envelope in envelopes:
-            _limit("envelope", envelope, ENVELOPE_MAX_BYTES, "ENVELOPE_MAX_BYTES")
+            _check_size("envelope", envelope, ENVELOPE_MAX_BYTES, "ENVELOPE_MAX_BYTES")
         expected = [state.generation if state.exists else 0, *range(state.generation + 1, state.generation + len(envelopes))]
         steps = zip(expected, envelopes, strict=True)
         return await self._applying.in_order(
-            [Application(kind, object_id, Generation(known), envelope, finalizers) for known, envelope in steps]
+            [Application(kind, object_id, Generation(generation), envelope, finalizers) for generation, envelope in steps]
         )
 
     async def remove_finalizer(self, kind: int, object_id: ObjectId, mask: int) -> None:
@@ -245,7 +245,7 @@ class RegistryChain(OrganisationsClient):
         await self._send("removeNode", peer)
 
     async def publish_node_info(self, peer: PeerId, info: bytes) -> None:
-        _limit("node info", info, INFO_MAX_BYTES, "INFO_MAX_BYTES")
+        _check_size("node info", info, INFO_MAX_BYTES, "INFO_MAX_BYTES")
         await self._send("publishNodeInfo", peer, info)
 
     async def set_node_status(self, peer: PeerId, status: NodeStatus) -> None:
@@ -278,7 +278,7 @@ class RegistryChain(OrganisationsClient):
     # policy
 
     async def set_policy(self, policy: bytes) -> None:
-        _limit("policy", policy, POLICY_MAX_BYTES, "POLICY_MAX_BYTES")
+        _check_size("policy", policy, POLICY_MAX_BYTES, "POLICY_MAX_BYTES")
         await self._send("setClusterPolicy", policy)
 
     async def get_policy(self) -> bytes:
@@ -312,13 +312,13 @@ class RegistryChain(OrganisationsClient):
         return self._informer.follow(from_block=from_block, from_head=from_head, known=known)
 
 
-def _limit(what: str, value: bytes, limit_bytes: int, name: str) -> None:
+def _check_size(what: str, value: bytes, limit_bytes: int, limit_name: str) -> None:
     if len(value) > limit_bytes:
-        raise LimitExceeded(f"{what} of {len(value)} bytes, {name} is {limit_bytes}", hint="shorten it")
+        raise LimitExceeded(f"{what} of {len(value)} bytes, {limit_name} is {limit_bytes}", hint="shorten it")
 
 
-def _is_known(answer: RpcAnswer) -> bool:
-    """True if the registry has the function that was called. One that has it gives a reason when it refuses."""
+def _has_function(answer: RpcAnswer) -> bool:
+    """True if the registry has the function that was called. Such a registry gives a reason when it refuses the call."""
     try:
         return len(answer.value(str)) > len("0x")
     except RpcRefused as error:

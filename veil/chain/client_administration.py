@@ -30,7 +30,7 @@ class AdministrationClient:
     async def asks_consent(self) -> bool:
         """True if the registry asks an account before it becomes an operator or an owner.
 
-        Organisations, added evidence, and leaving during a guardian's pause came in the same release.
+        The release that added this also brought organisations, :meth:`add_evidence`, and leaving during a guardian's pause.
         """
         return await self._read_newer("organisationOf", NOBODY) is not None
 
@@ -52,8 +52,8 @@ class AdministrationClient:
     async def set_namespace_owner(self, namespace: NamespaceId, owner: Address) -> None:
         """Offers a namespace, as its owner or an administrator; the same call by ``owner`` accepts it.
 
-        That ends the rights that the old owner gave, and its home nodes. Naming the present owner withdraws an offer. Without
-        :meth:`asks_consent` the first call hands it over.
+        That ends the rights that the old owner gave, and its home nodes. Naming the present owner withdraws an offer. If
+        :meth:`asks_consent` is false, the first call hands the namespace over.
         """
         await self._send("setNamespaceOwner", namespace, owner)
 
@@ -73,13 +73,14 @@ class AdministrationClient:
         await self._send("setHomePeers", namespace, list(peers))
 
     async def home_peers_digest(self, namespace: NamespaceId) -> Digest:
-        """Returns Keccak-256 over the ABI encoding of the list, zero for none."""
+        """Returns Keccak-256 over the ABI encoding of the list of home nodes; zero if there are none."""
         return Digest(bytes(await self._contract.read("homePeersDigest", namespace)))
 
     async def set_decision_limit(self, namespace: NamespaceId, per_epoch: int) -> None:
         """Limits the decisions of one key epoch for ``namespace``; 0 sets no limit.
 
-        A namespace of 16 zero bytes stands for each that has no limit of its own. Members of committees count in their journals.
+        A namespace of 16 zero bytes sets the default for namespaces without a limit of their own. Committee members count the
+        decisions in their journals.
         """
         await self._send("setDecisionLimit", namespace, per_epoch)
 
@@ -103,9 +104,9 @@ class AdministrationClient:
         return Digest(bytes(await self._contract.read("nodeLabels", peer)))
 
     async def approve_node_of(self, peer: PeerId, operator: Address) -> None:
-        """Makes a Pending node Active if ``operator`` still speaks for it. Raises Conflict otherwise.
+        """Makes a Pending node Active if ``operator`` is still its operator. Raises Conflict otherwise.
 
-        A registry of a release before this function approves by the node alone, after a look at its operator.
+        If the registry's code is too old for ``approveNodeOf``, this checks the operator first, and then approves the node.
         """
         if await self._knows_payees():
             await self._send("approveNodeOf", peer, operator)
@@ -116,10 +117,10 @@ class AdministrationClient:
         await self._send("approveNode", peer)
 
     async def set_operator(self, peer: PeerId, operator: Address, proof: bytes) -> None:
-        """Offers a node, as its payee or, without one, its operator; the same call by ``operator`` accepts it.
+        """Offers a node to ``operator``, which accepts by the same call. The node's payee offers it, or else its operator.
 
-        Naming the present operator withdraws an offer. Without :meth:`asks_consent` the first call hands it over. ``proof`` is as
-        for a registration.
+        Naming the present operator withdraws an offer. If :meth:`asks_consent` is false, the first call hands the node over.
+        ``proof`` is as for a registration.
         """
         await self._require_payees()
         await self._send("setOperator", peer, operator, proof)
@@ -149,7 +150,7 @@ class AdministrationClient:
     async def set_payee(self, peer: PeerId, payee: Address) -> None:
         """Names the account that gets the stake back in place of the operator.
 
-        The operator names the first, then only the payee may.
+        The operator names the first payee. After that, only the payee may name another.
         """
         await self._require_payees()
         await self._send("setPayee", peer, payee)
@@ -157,12 +158,12 @@ class AdministrationClient:
     async def payee_of(self, peer: PeerId) -> Address | None:
         """Returns the node's payee, or None if the operator is paid.
 
-        A registry of a release before payees pays operators.
+        A registry whose code is too old for payees always pays the operator.
         """
         return _address_or_none(await self._read_newer("payeeOf", peer))
 
     async def _knows_payees(self) -> bool:
-        """True if the registry knows payees. Other operators, and approvals of a node's operator, came in the same release."""
+        """True if the registry's code has payees. The same release brought ``setOperator`` and ``approveNodeOf``."""
         return await self._read_newer("payeeOf", bytes(32)) is not None
 
     async def _require_payees(self) -> None:
@@ -199,7 +200,7 @@ class AdministrationClient:
         )
 
     async def dispute_bond(self) -> int:
-        """Returns what a dispute needs now, in wei: less than :meth:`stake_terms` says while a higher bond waits."""
+        """Returns the bond that a dispute needs now, in wei. It is below that of :meth:`stake_terms` while a raise is pending."""
         bond = await self._read_newer("disputeBond")
         return (await self.stake_terms()).dispute_bond_wei if bond is None else int(bond)
 
@@ -291,7 +292,7 @@ class AdministrationClient:
     async def commit_image(self, name: Digest, manifest: Digest) -> None:
         """Binds a name to a manifest; ``name`` is the Keccak-256 of the reference without a digest.
 
-        A zero manifest takes it back.
+        A zero manifest removes the binding.
         """
         await self._send("commitImage", name, manifest)
 
@@ -302,7 +303,7 @@ class AdministrationClient:
     # roles and pause
 
     async def grant_role(self, role: str, account: Address) -> None:
-        """Grants a role by its name; ``DEFAULT_ADMIN_ROLE`` is the one over all others."""
+        """Grants a role by its name; ``DEFAULT_ADMIN_ROLE`` stands above all other roles."""
         await self._send("grantRole", role_id(role), account)
 
     async def revoke_role(self, role: str, account: Address) -> None:

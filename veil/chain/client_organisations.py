@@ -25,7 +25,7 @@ class OrganisationsClient(AdministrationClient):
         return None if address == NOBODY else address
 
     async def record_nodes(self, organisation: Address, members: Sequence[PeerId]) -> None:
-        """Has the registry store the organisation's record with these nodes, as far as it does not yet."""
+        """Makes the registry store the organisation's record with these nodes. Sends only the nodes that the record lacks."""
         stored = await self.read_newer("nodesOf", organisation)
         if stored is None:
             raise too_old("keep records of organisations")
@@ -36,7 +36,7 @@ class OrganisationsClient(AdministrationClient):
         await self._send("renameOrganisation", organisation, name_word(name))
 
     async def set_organisation_key(self, organisation: Address, key: Address) -> None:
-        """Offers the place of the key, as the present one; the same call by ``key`` accepts it."""
+        """Offers to make ``key`` the organisation's key. The present key makes the offer; the same call by ``key`` accepts it."""
         await self._send("setOrganisationKey", organisation, key)
 
     async def set_seat(self, organisation: Address, peer: PeerId) -> None:

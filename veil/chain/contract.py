@@ -1,7 +1,7 @@
 """Reads a contract's views and encodes its transactions, by web3 (:mod:`veil.chain.provider`).
 
-Names and types come from the artifact's ABI; a wrong name or type fails here, not on chain. A process keeps web3 in memory from
-its first use, so the few functions that every node calls are encoded without it.
+Names and types come from the artifact's ABI; a wrong name or type fails here, not on chain. Once a process has used web3, it
+keeps it in memory, so the few functions that every node calls are encoded without it.
 """
 
 import asyncio
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from veil.chain.provider import AsyncWeb3
 
 ROUTINE = frozenset({"head", "publishNodeInfo", "takeTurn", "appendPlacements"})
-"""The functions that a node calls although no user asks it for anything. They do without web3."""
+"""A node calls these functions by itself, without a user's request. They are encoded without web3."""
 
 
 class Contract:

@@ -1,9 +1,9 @@
 """Runs a chain for one machine: anvil, as a child process that can outlive its parent.
 
-It mines every transaction at once and an empty block every second, so that terms pass and readers see that it lives. It
-keeps its state in a file, written every second, and comes back from kill -9 with at most one second lost, which readers
-see as a reorg. anvil writes over the file that it has: a power cut or a full disk in that moment would take the whole
-chain. So the file is copied every few seconds, and the copy takes its place when it is cut off.
+It mines every transaction at once and an empty block every second, so that terms pass and readers see that it is alive. It keeps
+its state in a file, written every second, and comes back from kill -9 with at most one second lost, which readers see as a reorg.
+anvil overwrites that file in place, so a power cut or a full disk at that moment would destroy the whole chain. The file is
+therefore copied every few seconds, and the copy replaces a truncated file.
 
 It has no accounts of its own; anvil's calls let anyone who reaches the port do anything to it, so it listens on the
 loopback interface only and holds nothing of value.
@@ -51,13 +51,13 @@ while sleep "$1" && kill -0 $$; do
 done 2>/dev/null &
 shift; exec "$@"
 """
-"""Copies the state file $0 every $1 seconds for as long as the program lives that takes this shell's place."""
+"""This script copies the state file $0 every $1 seconds, for as long as the program runs that replaces the shell."""
 
 
 def find_anvil() -> str:
     """Returns the path of anvil: in the checkout's npm packages, else on the PATH. Raises ConfigInvalid.
 
-    What npm puts on the PATH is a script that starts the program, which would outlive it when it is killed.
+    npm puts a wrapper script on the PATH. This looks for the program itself, which would survive if the wrapper were killed.
     """
     checkout = Path(__file__).parents[2] / "contracts"
     on_path = shutil.which("anvil")
@@ -79,17 +79,18 @@ def find_anvil() -> str:
 
 
 class DevChain:
-    """Runs the chain whose files are in ``directory``: ``anvil.json`` (state), its copy, ``anvil.log``, ``chain.json`` (pid,
-    port).
+    """Runs the chain whose files are in ``directory``.
 
-    Without ``at_once`` transactions wait for the next block by the clock, as on other chains.
+    The files are ``anvil.json`` (the state), its copy, ``anvil.log`` and ``chain.json`` (pid and port). Without ``at_once``,
+    transactions wait for the next timed block, as on other chains. Without ``persist``, anvil writes no state file. That is for
+    benches: with thousands of blocks, writing it keeps anvil busy all the time.
 
-    ``keep_states`` is of how many blocks the state is kept, which ``anvil_reorg`` needs, at a quarter of a megabyte of memory for
-    each, also for empty ones: for tests, not for a chain that stays up. They are kept in memory: anvil would write older ones to
-    disk, and a reorg down to one of those loses the code of all contracts. A caller of ``anvil_reorg`` sets ``block_time_s=0``
-    too, no blocks by the clock: one that falls into a reorg leaves a chain in which the blocks that were taken back are missing
-    for good. Without ``persist`` it writes no state file, which with thousands of blocks it is busy with all the time: for
-    benches.
+    ``keep_states`` is the number of blocks whose state anvil keeps, which ``anvil_reorg`` needs. Each costs a quarter of a
+    megabyte of memory, even an empty block, so use it for tests, and not for a chain that stays up. The states stay in memory:
+    anvil would write older ones to disk, and a reorg down to one of those loses the code of all contracts.
+
+    A caller of ``anvil_reorg`` also sets ``block_time_s=0``, which turns timed blocks off. If a timed block falls into a reorg,
+    the blocks that the reorg removed are missing from the chain for good.
     """
 
     def __init__(
@@ -111,14 +112,14 @@ class DevChain:
         self._child: subprocesses.BlockingProcess | None = None
         self.pid = 0
         self.port = 0
-        self._recall()
+        self._read_pid_and_port()
 
     @property
     def rpc_url(self) -> str:
         return f"http://127.0.0.1:{self.port}"
 
     def running(self) -> bool:
-        """True if the recorded process is there and is this chain's."""
+        """True if the recorded process exists and is this chain's anvil."""
         if self._child is not None:
             return self._child.poll() is None
         try:
@@ -134,7 +135,7 @@ class DevChain:
         """
         if not self.running():
             self._directory.mkdir(parents=True, exist_ok=True)
-            await asyncio.to_thread(self._mend)
+            await asyncio.to_thread(self._restore_truncated_state)
             self._launch()
         await self._wait_ready()
 
@@ -184,7 +185,7 @@ class DevChain:
             await rpc.close()
 
     async def stop(self) -> None:
-        """Ends anvil, however it was started, and keeps its state. Nothing happens if it does not run."""
+        """Stops anvil, whichever process started it, and keeps its state. Does nothing if it is not running."""
         if not self.running():
             return
         os.killpg(self.pid, signal.SIGTERM)  # with the shell that copies its state
@@ -206,8 +207,8 @@ class DevChain:
     def _state(self) -> Path:
         return self._directory.absolute() / "anvil.json"
 
-    def _mend(self) -> None:
-        """Puts the copy in the place of a state file that is cut off. Raises ConfigInvalid when that is no better."""
+    def _restore_truncated_state(self) -> None:
+        """Replaces a truncated state file with its copy. Raises ConfigInvalid if the copy is truncated or missing too."""
         copy = self._state.with_name(self._state.name + ".copy")
         if not self._persist or _is_whole(self._state) or not (self._state.exists() or copy.exists()):
             return
@@ -219,7 +220,7 @@ class DevChain:
         log.warning("%s is truncated: the chain continues from its copy, which is some seconds older", self._state)
         copy.replace(self._state)
 
-    def _recall(self) -> None:
+    def _read_pid_and_port(self) -> None:
         try:
             record = json.loads((self._directory / "chain.json").read_text())
             self.pid, self.port = int(record["pid"]), int(record["port"])
@@ -228,7 +229,7 @@ class DevChain:
 
 
 def _is_ending(pid: int) -> bool:
-    """True if a process is on its way out: it has no command line any more, and its port until its last thread is gone."""
+    """True if a process is exiting. It has lost its command line by then, but holds its port until its last thread ends."""
     try:
         state, *fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
     except OSError:
@@ -246,7 +247,7 @@ def _is_whole(state: Path) -> bool:
 
 
 def free_port() -> int:
-    """Returns a free one of PORTS. Raises ConfigInvalid."""
+    """Returns a free port out of PORTS. Raises ConfigInvalid."""
     shuffled = secrets.SystemRandom().sample(PORTS, len(PORTS))
     port = next(filter(_is_free, shuffled), None)
     if port is None:

@@ -14,7 +14,7 @@ async def image_list_digest(chain: RegistryChain) -> Digest | None:
         return None
     registry = await read_registry(chain)
     try:
-        found = registry.images()
+        allowed = registry.images()
     finally:
         registry.close()
-    return found.images if found is not None else None
+    return allowed.images if allowed is not None else None

@@ -1,4 +1,4 @@
-"""Keccak-256 without eth_hash's checks around each call. The wheel veil-client has only the slower backend."""
+"""Provides Keccak-256 without eth_hash's checks around each call. The wheel veil-client has only the slower backend."""
 
 try:
     from eth_hash.backends.pysha3 import keccak256 as keccak

@@ -1,4 +1,4 @@
-"""Reads the hash of a block that did not exist when it was named: the lot by which a joint ceremony picks its run.
+"""Reads the hash of a block that did not exist when it was named. A joint ceremony picks its run by that hash, as by lot.
 
 A chain that mines only for transactions (anvil, ``geth --dev``) would never reach that block. When a chain stands still, the
 reader therefore sends empty transactions from its account to itself until the block is confirmed.
@@ -15,10 +15,10 @@ from veil.errors import ConfigInvalid, VeilError
 from veil.types import Clock, SystemClock
 
 STILL_S = 30.0
-"""A chain without a new block for this long waits for a transaction. Ethereum has to miss two slots in a row for that."""
+"""After this long without a block, a chain is taken to wait for a transaction. Ethereum would have to miss two slots in a row."""
 
 AT_ONCE_S = 2.0
-"""A transaction that is mined so soon has made its block, so the next one follows without a pause."""
+"""A transaction that is mined within this time has caused its own block, so the next one is sent without a pause."""
 
 TRANSACTIONS_MAX = 100
 """Bounds the fees. anvil calls a block finalized 64 blocks later, and geth at most 31."""
@@ -54,7 +54,7 @@ class LaterBlocks:
 
     async def check(self) -> None:
         """Raises ConfigInvalid if the chain has no blocks of the level, so that none would ever be confirmed."""
-        if await self._confirmed() is None:
+        if await self._newest_confirmed() is None:
             raise ConfigInvalid(
                 f"the chain reports no {self._level} blocks, and the ceremony has to wait for one", hint=finality.HINT
             )
@@ -66,22 +66,22 @@ class LaterBlocks:
         return newest
 
     async def confirmed_hash(self, number: int) -> bytes | None:
-        found = await self._hash(number)
-        if found is None and self._wake and number == self._newest + 1:
+        block_hash = await self._hash(number)
+        if block_hash is None and self._wake and number == self._newest + 1:
             await self._wake()
-        if found is None and self._clock.monotonic_s() - self._moved_s >= STILL_S:
-            while found is None and await self._made_a_block():
-                found = await self._hash(number)
+        if block_hash is None and self._clock.monotonic_s() - self._moved_s >= STILL_S:
+            while block_hash is None and await self._try_to_make_block():
+                block_hash = await self._hash(number)
             self._moved_s = self._clock.monotonic_s()
-        return found
+        return block_hash
 
     async def _hash(self, number: int) -> bytes | None:
-        if (confirmed := await self._confirmed()) is None or confirmed < number:
+        if (confirmed := await self._newest_confirmed()) is None or confirmed < number:
             return None
         header = await reach(self._endpoints, lambda rpc: rpc.find(Header, "eth_getBlockByNumber", hex(number), False))
         return None if header is None else bytes.fromhex(header.hash.removeprefix("0x"))
 
-    async def _confirmed(self) -> int | None:
+    async def _newest_confirmed(self) -> int | None:
         """Returns the number of the newest confirmed block, or None if the chain does not know the level."""
         newest = await self.head()
 
@@ -91,8 +91,8 @@ class LaterBlocks:
 
         return newest if self._level is Finality.LATEST else await reach(self._endpoints, ask)
 
-    async def _made_a_block(self) -> bool:
-        """Sends one empty transaction if it may. True if the chain mined it at once."""
+    async def _try_to_make_block(self) -> bool:
+        """Sends one empty transaction, given an account and fewer than TRANSACTIONS_MAX so far. True if it was mined at once."""
         if self._send_empty is None or self._sent >= TRANSACTIONS_MAX:
             self._note_once("the chain makes no blocks by itself: send transactions to it until the ceremony goes on")
             return False

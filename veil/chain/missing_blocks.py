@@ -1,4 +1,4 @@
-"""Finds out through an RPC endpoint alone whether a chain stands.
+"""Finds out through an RPC endpoint alone whether a chain stands: whether it makes no block although one is needed.
 
 The only proof is a transaction of this account that waits while no block comes. Silence proves nothing: a chain that mines on
 demand is silent while it is idle, and would stay so for ever if its nodes stopped sending. So when a chain that made blocks by
@@ -37,14 +37,14 @@ class _PastBlock(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class MissingBlocks:
-    """Judges one chain. It makes no call while blocks come at their pace."""
+    """Judges whether one chain stands. It makes no call while blocks come at their usual pace."""
 
     def __init__(self, sender: Sender, clock: Clock) -> None:
         self._sender = sender
         self._clock = clock
         self._newest = self._measured = -1
-        self._tried = 0
-        """The newest block when the last empty transaction was sent. Only later blocks can be the reason for another."""
+        self._probed_block = 0
+        """The last empty transaction was sent when this block was the newest. Only later blocks can justify another."""
         self._moved_s = self._looked_s = -math.inf
         self._waits_since_s = math.inf
         self._late_s = LATE_MIN_S
@@ -70,16 +70,20 @@ class MissingBlocks:
         return now_s - self._waits_since_s >= PROOF_S + (0 if self._mines_by_itself else self._late_s)
 
     async def _has_proof(self) -> bool:
-        """True if a transaction waits behind the newest block. Sends an empty one if the chain owes a block."""
+        """True if a transaction is waiting and no newer block has come.
+
+        If none is waiting on a chain that mines by itself, this sends an empty one.
+        """
         is_waiting = await self._sender.tend_pool()
         if int(await reach(self._sender.endpoints, lambda rpc: rpc.call(str, "eth_blockNumber")), 16) != self._newest:
             return False
         if not is_waiting and self._mines_by_itself:
-            self._tried = self._newest
+            self._probed_block = self._newest
             await self._sender.send_empty()
         return is_waiting
 
     async def _measure(self) -> None:
+        """Learns from the last MEASURED_BLOCKS when a block is late, and whether the chain mines by itself."""
         numbers = range(max(1, self._newest - MEASURED_BLOCKS + 1), self._newest + 1)
 
         async def read(rpc: Rpc) -> list[_PastBlock]:
@@ -89,8 +93,8 @@ class MissingBlocks:
         blocks = await reach(self._sender.endpoints, read)
         usual_s = statistics.median(_gaps_s(blocks) or [0])
         self._late_s = min(max(LATE_MIN_S, LATE_BLOCKS * usual_s), DEADLINE_S)
-        untried = [block for block in blocks if int(block.number, 16) > self._tried]
-        self._mines_by_itself = 2 * usual_s < self._late_s and _are_unasked(untried)
+        untried = [block for block in blocks if int(block.number, 16) > self._probed_block]
+        self._mines_by_itself = 2 * usual_s < self._late_s and _seem_timed(untried)
         self._measured = self._newest
 
 
@@ -98,8 +102,8 @@ def _gaps_s(blocks: Sequence[_PastBlock]) -> list[int]:
     return [int(later.timestamp, 16) - int(earlier.timestamp, 16) for earlier, later in pairwise(blocks)]
 
 
-def _are_unasked(blocks: Sequence[_PastBlock]) -> bool:
-    """True if the blocks seem to come by a clock: one is empty, or most of many have the same gap."""
+def _seem_timed(blocks: Sequence[_PastBlock]) -> bool:
+    """True if the chain seems to make blocks on a timer: one is empty, or over half of MEASURED_BLOCKS have the same gap."""
     if any(int(block.gas_used, 16) == 0 for block in blocks):
         return True
     gaps_s = [gap_s for gap_s in _gaps_s(blocks) if gap_s > 0]

@@ -1,4 +1,4 @@
-"""Converts the names of organisations to and from the registry's words."""
+"""Converts the names of organisations to and from the 32-byte words in which the registry stores them."""
 
 import re
 
@@ -9,7 +9,7 @@ NAME_MAX_BYTES = 32
 
 
 def name_word(name: str) -> bytes:
-    """Returns ``name`` as the registry stores it. Raises InvalidInput. The first letter tells it from an account."""
+    """Returns ``name`` as the registry stores it. Raises InvalidInput. A name begins with a letter, unlike an account."""
     if len(name) > NAME_MAX_BYTES or not re.match(LABEL, name) or not name[0].isalpha():
         raise InvalidInput(
             f"{name!r} cannot be the name of an organisation",

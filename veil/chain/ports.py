@@ -1,4 +1,4 @@
-"""Defines what Veil asks of the chain: a few writes, and every event once, in order, with the way back after a reorg."""
+"""Defines what Veil needs of the chain: a few writes, every event once and in order, and a rollback after a reorg."""
 
 from collections.abc import AsyncIterator, Sequence
 from dataclasses import dataclass, field
@@ -22,7 +22,7 @@ POLICY_MAX_BYTES = 4096
 
 
 class Finality(StrEnum):
-    """Says how deep a block must be before it is acted on; which action waits for which is policy."""
+    """Says how deep a block must be before a node acts on it. The policy says which action waits for which level."""
 
     LATEST = "latest"
     SAFE = "safe"
@@ -53,7 +53,10 @@ class Block:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ObjectApplied:
-    """An object was written. With ``deleting``, a delete waits for finalizers: ``envelope`` is empty and the last one holds."""
+    """An object was written.
+
+    With ``deleting``, a delete waits for finalizers: ``envelope`` is empty, and the previous envelope stays valid.
+    """
 
     rv: int
     kind: int
@@ -96,7 +99,10 @@ class NodeRegistered:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OrganisationChanged:
-    """``operator`` counts for ``organisation`` from now on: it took over a node from there, or had one of its own approved."""
+    """``operator`` counts for ``organisation`` from now on.
+
+    It took over a node of that organisation, or had a node of its own approved.
+    """
 
     rv: int
     operator: Address
@@ -105,7 +111,7 @@ class OrganisationChanged:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OrganisationRecorded:
-    """An organisation's record began or changed, or it ended: then ``joined`` is 0."""
+    """An organisation's record was created, changed or ended. If it ended, ``joined`` is 0."""
 
     rv: int
     record: OrganisationRow
@@ -144,7 +150,7 @@ class NodeMarkedDown:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeMarkedUp:
-    """A node's own operator took back its NodeMarkedDown, in a higher incarnation."""
+    """A node's own operator withdrew its down mark (NodeMarkedDown), with a higher incarnation."""
 
     rv: int
     peer: PeerId
@@ -195,7 +201,7 @@ class AccessChanged:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RightsEnded:
-    """Nothing that was given in ``namespace`` until now counts any more: the account ``by`` handed it on or deleted it."""
+    """All rights that were granted in ``namespace`` so far have ended: the account ``by`` handed it over or deleted it."""
 
     rv: int
     namespace: NamespaceId
@@ -204,7 +210,7 @@ class RightsEnded:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RoleChanged:
-    """``account`` holds ``role`` (32 bytes) from now on, or no longer."""
+    """``account`` was granted ``role`` (32 bytes) if ``held``, and lost it otherwise."""
 
     rv: int
     role: bytes
@@ -221,7 +227,7 @@ class HomePeersChanged:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DecisionLimitChanged:
-    """A namespace has a new decision limit; 0 means none of its own. The namespace of zeros stands for those that have none."""
+    """A namespace has a new decision limit; 0 means none of its own. The namespace of zeros sets the default for the others."""
 
     rv: int
     namespace: NamespaceId
@@ -254,7 +260,7 @@ class ImageRootChanged:
 class ImageCommitted:
     """An image's name was bound to a manifest; ``name`` is the Keccak-256 of the reference without a digest.
 
-    A ``manifest`` of zeros takes a commitment back.
+    A ``manifest`` of zeros removes the binding.
     """
 
     rv: int
@@ -322,7 +328,7 @@ class DisputeClosed:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OtherEvent:
-    """Stands for an event that no reader needs (stake, offers, pauses), and that counts in the hash chain all the same."""
+    """Stands for an event that no reader needs (stake, offers, pauses). It still counts in the hash chain."""
 
     rv: int
     name: str
@@ -396,7 +402,7 @@ class Receipt(Protocol):
 
 
 class Objects(Protocol):
-    """Writes objects, to the registry or to what stands before it (:mod:`veil.channel`). Raises as :class:`Chain` does."""
+    """Writes objects to the registry, or to the state channel before it (:mod:`veil.channel`). Raises as :class:`Chain` does."""
 
     async def apply_object(
         self, kind: int, object_id: ObjectId, expected: Generation, envelope: bytes, *, finalizers: int = 0
@@ -408,18 +414,18 @@ class Objects(Protocol):
 
 
 class ObjectChain(Objects, Protocol):
-    """Writes to the registry itself, for a caller that brings it what has changed elsewhere."""
+    """Writes to the registry itself, for a caller that records there what has changed elsewhere."""
 
     async def object_state(self, kind: int, object_id: ObjectId) -> ObjectState:
-        """Returns what the registry counts of an object now, be it there or not."""
+        """Returns the registry's present state of an object, whether or not the object exists."""
         ...
 
     async def apply_in_order(
         self, kind: int, object_id: ObjectId, state: ObjectState, envelopes: Sequence[bytes], *, finalizers: int
     ) -> Generation:
-        """Writes an object's next generations after ``state``; readers see the last.
+        """Writes ``envelopes`` as the object's next generations after ``state``. Readers see the last of them.
 
-        Raises Conflict if it is in another state.
+        Raises Conflict if the object is not in ``state``.
         """
         ...
 
@@ -442,7 +448,7 @@ class Chain(Objects, Protocol):
 
     @property
     def looked_s(self) -> float:
-        """Returns when :meth:`follow` last saw the chain, with a new block or without: seconds of the monotonic clock."""
+        """Returns when :meth:`follow` last reached the chain, with or without a new block, in seconds of the monotonic clock."""
         ...
 
     @property
@@ -453,7 +459,8 @@ class Chain(Objects, Protocol):
     def expect(self, reason: str) -> None:
         """Announces a write: :meth:`follow` then looks for new blocks often for some seconds, and seldom otherwise.
 
-        Costs nothing: say it whenever a block is waited for that this client does not send itself. ``reason`` is for the log.
+        This costs nothing, so call it whenever you wait for a transaction that this client does not send itself. ``reason`` is
+        for the log.
         """
         ...
 
@@ -465,9 +472,10 @@ class Chain(Objects, Protocol):
         ...
 
     async def take_turn(self, shard: Shard) -> int:
-        """Takes a shard's next free turn, in which no other member appends: for one that lost the next sequence again and again.
+        """Reserves a shard's next free turn, a time in which no other member appends to its log.
 
-        Gives back when it begins, in Unix time; it lasts TURN_S. Conflict when its organisation has one ahead of it.
+        This is for a member that has lost the next sequence again and again. Returns when the turn begins, in Unix time; it lasts
+        TURN_S. Raises Conflict if the member's organisation already has a turn ahead.
         """
         ...
 
@@ -484,23 +492,24 @@ class Chain(Objects, Protocol):
         ...
 
     async def down_floor(self, peer: PeerId) -> int:
-        """Returns the incarnation that the next :meth:`mark_down` of ``peer`` must be over; 0 if it was never marked."""
+        """Returns the incarnation that the next :meth:`mark_down` of ``peer`` must exceed; 0 if it was never marked."""
         ...
 
     async def down_signers(self) -> int:
-        """Returns how many organisations must sign for :meth:`mark_down` now: its k."""
+        """Returns k, the number of organisations that must sign for :meth:`mark_down` now."""
         ...
 
     async def mark_down(self, peer: PeerId, incarnation: int, signatures: Sequence[bytes]) -> None:
-        """Marks a node down, with the signatures of operators of k organisations; a contract's is its address, then its proof.
+        """Marks a node down, with the signatures of operators of k organisations.
 
-        ``incarnation`` must be over :meth:`down_floor`: Conflict otherwise; and at most a day ahead of the chain's time:
-        LimitExceeded otherwise. Forbidden when signatures are too few, by others, or by one organisation twice.
+        A contract's signature is its address followed by its proof. Raises Conflict unless ``incarnation`` exceeds
+        :meth:`down_floor`, and LimitExceeded if it is more than a day ahead of the chain's time. Raises Forbidden if the
+        signatures are too few, by other accounts, or by one organisation twice.
         """
         ...
 
     async def mark_up(self, peer: PeerId, incarnation: int) -> None:
-        """Takes a down mark back. The node's own operator may, with an ``incarnation`` over the marked one."""
+        """Withdraws a down mark. The node's own operator may, with an ``incarnation`` above the marked one."""
         ...
 
     async def placement_sequence(self, shard: Shard) -> int:
@@ -512,10 +521,11 @@ class Chain(Objects, Protocol):
     def follow(
         self, *, from_block: int, from_head: RegistryHead, known: Sequence[Block] = ()
     ) -> AsyncIterator[BlockEvents | Rollback | Finalized]:
-        """Yields every block with events after ``from_block`` (the cursor: what the caller has stored), gap-checked against
-        ``head()``; Rollback and Finalized as they happen; blocks without events are reported only to move the cursor. ``known``
-        are the newest stored blocks, newest last, for finding the fork point after a restart. Never ends by itself; an endpoint
-        that is away is waited for (it raises only HeadMismatch).
+        """Yields every block with events after ``from_block``, the last block that the caller has stored (its cursor).
+
+        The events are checked for gaps against ``head()``. Rollback and Finalized are yielded as they happen, and blocks without
+        events only to move the cursor. ``known`` are the newest stored blocks, newest last, for finding the fork point after a
+        restart. The iterator never ends by itself: it waits for an unreachable endpoint, and raises only HeadMismatch.
         """
         ...
 
@@ -534,7 +544,7 @@ class Registry(Chain, ObjectChain, Administration, Protocol):
         ...
 
     async def approve_node(self, peer: PeerId) -> None:
-        """Makes a Pending node Active. Every reader checks the proof, so check it before.
+        """Makes a Pending node Active. Every reader checks the node's proof, so check it before you approve.
 
         Raises Conflict for a node that an administrator registered, until its operator has proven it or published its info.
         """

@@ -28,7 +28,7 @@ __all__ = ["AsyncWeb3", "call_view", "connect", "encode_call", "encode_creation"
 
 CONNECTIONS_MAX = 4
 FUNCTIONS_MAX = 256
-"""How many of web3's objects are kept for their next use."""
+"""How many of web3's contract objects are cached."""
 
 _Data = Annotated[str, msgspec.Meta(pattern=r"\A0x[0-9a-fA-F]*\Z")]
 _Number = Annotated[str, msgspec.Meta(pattern=r"\A0x[0-9a-fA-F]{1,64}\Z")]
@@ -51,7 +51,7 @@ _RESULTS: dict[str, Any] = {
     "eth_getStorageAt": _Data,
     "eth_getTransactionCount": _Number,
 }
-"""The methods that web3 may use, and the form of each result. An endpoint that answers in another form is left."""
+"""web3 may use these methods, and each result must have this form. Veil switches away from an endpoint that sends another."""
 
 
 class CheckedProvider(AsyncBaseProvider):

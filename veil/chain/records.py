@@ -1,4 +1,4 @@
-"""Defines what the registry's own functions take and give back: stakes, disputes, key epochs, rights in namespaces."""
+"""Defines the values that the registry's functions take and return: stakes, disputes, key epochs, rights in namespaces."""
 
 import hashlib
 import re
@@ -15,12 +15,13 @@ from veil.wire.codec import encode
 from veil.wire.nodes import KeyEpoch
 
 ASK_FREELY = "ASK_FREELY"
-"""The registry's role of accounts whose workloads may ask any node alone, and as often as they like."""
+"""Accounts with this registry role have workloads that may ask any node alone, and as often as they like."""
 
 
 def role_id(name: str) -> bytes:
-    """Returns a role's 32 bytes on chain, of its name or of ``0x`` and 64 digits; ``DEFAULT_ADMIN_ROLE`` is the one over all
-    others.
+    """Returns a role's 32 bytes on chain, given its name or ``0x`` and 64 digits.
+
+    ``DEFAULT_ADMIN_ROLE`` stands above all other roles.
     """
     if re.fullmatch(r"0x[0-9a-f]{64}", name):
         return bytes.fromhex(name[2:])
@@ -29,7 +30,7 @@ def role_id(name: str) -> bytes:
 
 @lru_cache(maxsize=256)
 def role_address(role: bytes) -> Address:
-    """Returns what stands for ``role`` (32 bytes) as the owner of a namespace; no account has that address."""
+    """Returns the address that stands for ``role`` (32 bytes) as the owner of a namespace; no account has that address."""
     preimage = abi_encode(["string", "bytes32"], ["veil.role", role])
     return Address(to_checksum_address(bytes(keccak(preimage))[:20]))
 
@@ -56,7 +57,7 @@ class Right(IntFlag):
 
 @dataclass(frozen=True, slots=True)
 class NamespaceOwner:
-    """Names a namespace's owner: an account, or a role (32 bytes) and the address for it; the zero address for none."""
+    """Names a namespace's owner: an account, or a role (32 bytes) with its address. The zero address means no owner."""
 
     address: Address
     role: bytes = b""
@@ -64,7 +65,7 @@ class NamespaceOwner:
 
 @dataclass(frozen=True, slots=True)
 class ObjectState:
-    """Says what the registry has of an object. ``generation`` is the last that its id had, and outlives the object."""
+    """Holds an object's state in the registry. ``generation`` is the last one that its id had, and outlives the object."""
 
     generation: int = 0
     exists: bool = False
@@ -93,7 +94,7 @@ class EpochDigests:
 
     @classmethod
     def of(cls, epoch: KeyEpoch) -> "EpochDigests":
-        """Returns what the registry must say of a published epoch."""
+        """Returns the digests that the registry must hold for a published epoch."""
         return cls(
             public_key=Digest(epoch.public_key),
             evaluation_keys=Digest(epoch.evaluation_keys),
@@ -106,7 +107,7 @@ class EpochDigests:
 
 @dataclass(frozen=True, slots=True)
 class EpochRecord:
-    """Holds one epoch as the registry has it; ``parts`` is None for one that it does not have."""
+    """Holds one epoch as the registry has it; ``parts`` is None if the registry does not have the epoch."""
 
     status: EpochStatus
     digest: Digest
@@ -115,7 +116,7 @@ class EpochRecord:
 
 @dataclass(frozen=True, slots=True)
 class Bond:
-    """Holds a node's stake. It may go from ``unbond_at_s`` on (while the node is Leaving) unless ``disputes`` are open."""
+    """Holds a node's stake. While the node is Leaving, it is free from ``unbond_at_s`` on, unless ``disputes`` are open."""
 
     amount_wei: int
     unbond_at_s: int
@@ -160,5 +161,5 @@ class InvitationStatus(StrEnum):
     REQUESTED = "Requested"
     ADMITTED = "Admitted"
     REVOKED = "Revoked"
-    """Its inviter revoked it, or is no member any more."""
+    """Its inviter revoked it, or has ceased to be a member."""
     EXPIRED = "Expired"

@@ -22,13 +22,13 @@ from veil.types import PeerId
 REVERTED = 3
 """An endpoint's error has this code if the contract refused."""
 
-_REASON = bytes.fromhex("08c379a0")
-"""This selector is that of ``Error(string)``: a reason as text, as Safes give it."""
+_REASON_SELECTOR = bytes.fromhex("08c379a0")
+"""This is the selector of ``Error(string)``, which carries a reason as text. Safe multisigs use it."""
 
 _READ_AGAIN = "another writer changed it first: read it again, then repeat your change"
-_ASK = "sign with the account that may do this, or ask its owner"
+_WRONG_ACCOUNT_HINT = "sign with the account that may do this, or ask its owner"
 _LIST = "see `veil organisation list`"
-_GRANT = (
+_GRANT_HINT = (
     "only its owner (see `veil describe namespace`) changes the namespace itself and its rights; "
     "to write objects in it, ask the owner to run `veil namespace rights grant NAMESPACE ACCOUNT edit request --dir NODE_DIR`"
 )
@@ -36,7 +36,7 @@ _GRANT = (
 
 ROLES = ("DEFAULT_ADMIN_ROLE", "NODE_ADMIN", "POLICY_ADMIN", "KEY_ADMIN", "ARBITER", "GUARDIAN", "REQUESTER")
 _ROLES = {role_id(name): name for name in ROLES}
-"""Maps the hashes that the contract has to the roles' names."""
+"""Maps each role's hash in the contract to its name."""
 
 
 class Meaning(NamedTuple):
@@ -87,7 +87,9 @@ _MEANINGS: dict[str, Meaning] = {
     "FailedCall": Meaning(Refused, "the account does not accept ether", "withdraw to another account"),
     "InsufficientBalance": Meaning(Refused, "the registry has {0} wei, {1} are asked for", "report it: this must not happen"),
     "UnknownRights": Meaning(InvalidInput, "{0} has unknown bits", "EDIT is 1, VIEW 2, REQUEST 4"),
-    "NotRequester": Meaning(Forbidden, "{0} may not create namespaces here: it does not hold the role REQUESTER", _ASK),
+    "NotRequester": Meaning(
+        Forbidden, "{0} may not create namespaces here: it does not hold the role REQUESTER", _WRONG_ACCOUNT_HINT
+    ),
     "KindHasOwnFunctions": Meaning(InvalidInput, "{0} has functions of its own", "see docs/reference/contract.md"),
     "NodeExists": Meaning(
         AlreadyExists,
@@ -98,15 +100,15 @@ _MEANINGS: dict[str, Meaning] = {
     "UnknownNode": Meaning(NotFound, "node {0} is not registered", "register it first"),
     "UnknownObject": Meaning(NotFound, "object {1} of kind {0} does not exist", "it was never created, or is deleted"),
     "NamespaceMissing": Meaning(NotFound, "namespace {0} does not exist", "create the Namespace first"),
-    "NotWriter": Meaning(Forbidden, "{1} has no such right in namespace {0}", _GRANT),
-    "NotOperator": Meaning(Forbidden, "{1} does not operate node {0}", _ASK),
+    "NotWriter": Meaning(Forbidden, "{1} has no such right in namespace {0}", _GRANT_HINT),
+    "NotOperator": Meaning(Forbidden, "{1} does not operate node {0}", _WRONG_ACCOUNT_HINT),
     "NotMember": Meaning(Forbidden, "{0} operates no Active node", "register a node and have it approved"),
     "TooFewSigners": Meaning(Forbidden, "{0} operators signed, {1} are needed", "collect more signatures"),
     "SignersNotAscending": Meaning(Forbidden, "the signature of {0} counts twice or is out of order", "one per operator"),
     "SameOrganisation": Meaning(
         Forbidden, "{0} belongs to the organisation of {1}, which has signed already", "ask an operator of another organisation"
     ),
-    "AccessControlUnauthorizedAccount": Meaning(Forbidden, "{0} does not hold the role {1}", _ASK),
+    "AccessControlUnauthorizedAccount": Meaning(Forbidden, "{0} does not hold the role {1}", _WRONG_ACCOUNT_HINT),
     "WrongSignature": Meaning(
         Forbidden, "the contract {0} does not confirm the signature as its own", "its owners must sign again"
     ),
@@ -178,22 +180,23 @@ def meaning_of(error: str) -> Meaning | None:
 
 @functools.cache
 def _selectors() -> dict[bytes, tuple[str, list[dict[str, str]]]]:
-    result = {}
+    errors = {}
     for item in (item for contract in ("VeilCouncil", "VeilChannel", "VeilRegistry") for item in artifacts.load(contract).abi):
         if item["type"] == "error":
             types = [part["type"] for part in item["inputs"]]
-            result[bytes(keccak(f"{item['name']}({','.join(types)})".encode())[:4])] = (item["name"], item["inputs"])
-    return result
+            errors[bytes(keccak(f"{item['name']}({','.join(types)})".encode())[:4])] = (item["name"], item["inputs"])
+    return errors
 
 
 def from_data(data: bytes, call: bytes = b"") -> VeilError:
-    """Returns the error that ``data`` is.
+    """Returns the VeilError for a contract's revert ``data``.
 
-    Its ``field`` is the argument that was wrong, as the error says or ``call`` (calldata) has it.
+    Its ``field`` is the argument that was wrong, named by the error itself or found in ``call`` (calldata). An unknown error
+    becomes Refused, with its selector.
 
     One that is not known by name becomes Refused with its selector.
     """
-    if data[:4] == _REASON:
+    if data[:4] == _REASON_SELECTOR:
         return Refused(f"a contract refused: {abi_decode(['string'], data[4:])[0]}", hint="see what that contract asks for")
     name, inputs = _selectors().get(data[:4], ("", []))
     meaning = _MEANINGS.get(name)
@@ -201,8 +204,8 @@ def from_data(data: bytes, call: bytes = b"") -> VeilError:
         return Refused(f"the registry refused: {name or '0x' + data[:4].hex()}", hint="see docs/reference/contract.md")
     values = abi_decode([part["type"] for part in inputs], data[4:])
     message = meaning.message.format(*map(_text, values, inputs))
-    named = inputs and inputs[0]["name"] == "field"
-    field = bytes(values[0]).rstrip(b"\0").decode("ascii", "replace") if named else wrong_argument(name, call)
+    names_field = inputs and inputs[0]["name"] == "field"
+    field = bytes(values[0]).rstrip(b"\0").decode("ascii", "replace") if names_field else wrong_argument(name, call)
     if field and issubclass(meaning.kind, InvalidInput):
         message = f"{field}: {message}"
     error = meaning.kind(message, hint=meaning.hint)

@@ -23,7 +23,7 @@ def mark_down_message(chain_id: int, registry: Address, peer: PeerId, incarnatio
 
 
 def registry_message(chain_id: int, registry: Address, kind: str, fields: Mapping[str, tuple[str, Any]]) -> dict[str, Any]:
-    """Returns an EIP-712 message in the registry's domain. ``fields`` has each one's type and value."""
+    """Returns an EIP-712 message in the registry's domain. ``fields`` maps each name to its type and value."""
     return {
         "types": {
             "EIP712Domain": _fields(name="string", version="string", chainId="uint256", verifyingContract="address"),
@@ -42,7 +42,7 @@ def _fields(**types: str) -> list[dict[str, str]]:
 def by_signer(message: dict[str, Any], signatures: Sequence[bytes]) -> list[bytes]:
     """Returns ``signatures`` of ``message`` in the order that the contract wants, one per signer.
 
-    Raises Forbidden for what is no signature.
+    Raises Forbidden if one of them is malformed.
     """
     by_account: dict[str, bytes] = {}
     for signature in signatures:

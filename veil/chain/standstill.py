@@ -7,7 +7,7 @@ from veil.errors import ChainStands
 
 @dataclass(frozen=True, slots=True)
 class Standstill:
-    """Describes a chain that stands, as this machine has seen it itself."""
+    """Describes a chain that stands, as this machine has observed it."""
 
     block: int
     """The number of the last block."""

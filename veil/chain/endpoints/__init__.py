@@ -1,1 +1,1 @@
-"""Talks JSON-RPC to the endpoints of a chain, and leaves one that lies, lags or is away."""
+"""Talks JSON-RPC to the endpoints of a chain, and switches away from one that lies, lags or is unreachable."""

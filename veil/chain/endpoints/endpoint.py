@@ -1,7 +1,7 @@
-"""Asks the current RPC endpoint, repeats the question while it is away or behind, and translates its errors.
+"""Asks the current RPC endpoint, retries while it is unreachable or behind, and translates its errors.
 
-Behind means that it names a block whose state it does not have (yet, or any more): servers behind one name do that, and so
-does anvil while it mines when it keeps no old states.
+An endpoint is behind if it names a block whose state it does not have yet, or has dropped. Several servers behind one name do
+that, and so does anvil while it mines, if it keeps no old states.
 """
 
 import asyncio
@@ -17,11 +17,13 @@ from veil.chain.endpoints.rpc import AWAY_HINT, Rpc, RpcRefused
 from veil.errors import ChainUnavailable, Refused, VeilError
 
 PATIENCE_S = 5.0
-"""How long a question is repeated, and again so long for each endpoint that was left."""
+"""How long a request is retried. The time starts again at the first switch away from each endpoint."""
 
 ANSWER_DEADLINE_S = 15.0
-"""How long one answer may take where another endpoint can be asked. The only one has its own time
-(:mod:`veil.chain.endpoints.deadline`)."""
+"""How long one answer may take if there is another endpoint to ask.
+
+A sole endpoint has its own deadline (:mod:`veil.chain.endpoints.deadline`).
+"""
 
 T = TypeVar("T")
 
@@ -31,15 +33,15 @@ async def reach(endpoints: Endpoints, ask: Callable[[Rpc], Awaitable[T]], *, cal
 
     Raises ChainUnavailable, or what the contract's revert of ``call`` means (:mod:`veil.chain.reverts`).
 
-    An endpoint that is away is left, so that the next attempt asks another where there is one.
+    If the endpoint is unreachable, the next attempt asks another, if there is one.
     """
     endpoints.require_checked()
     now = asyncio.get_running_loop().time
-    begun_s, left = now(), dict[Rpc, float]()
+    begun_s, left_at_s = now(), dict[Rpc, float]()
     try:
         async for attempt in AsyncRetrying(
             retry=retry_if_exception(_worth_a_retry),
-            stop=lambda _: now() >= max(begun_s, *left.values(), 0) + PATIENCE_S,
+            stop=lambda _: now() >= max(begun_s, *left_at_s.values(), 0) + PATIENCE_S,
             wait=wait_random_exponential(multiplier=0.02, max=2),
             reraise=True,
         ):
@@ -49,7 +51,7 @@ async def reach(endpoints: Endpoints, ask: Callable[[Rpc], Awaitable[T]], *, cal
                     return await _ask(endpoints, rpc, ask)
                 except ChainUnavailable:
                     if endpoints.current() is not rpc:
-                        left.setdefault(rpc, now())
+                        left_at_s.setdefault(rpc, now())
                     raise
     except RpcRefused as error:
         raise translated(error, call) from error
@@ -72,7 +74,7 @@ async def _ask(endpoints: Endpoints, rpc: Rpc, ask: Callable[[Rpc], Awaitable[T]
 
 
 def translated(error: RpcRefused, call: bytes = b"") -> VeilError:
-    """Returns an endpoint's refusal as what it means."""
+    """Returns the VeilError that an endpoint's refusal stands for."""
     if "insufficient funds" in error.said.lower():
         return Refused(f"the account cannot pay for the gas: {error.said}", hint="send ether to it")
     return reverts.from_refusal(error, call) or error

@@ -1,11 +1,12 @@
-"""Uses one of several RPC endpoints of a chain, compares them all, and leaves one that lies, lags or is away.
+"""Uses one of a chain's RPC endpoints, compares them all, and switches away from one that lies, lags or is unreachable.
 
-Nothing that one endpoint says can be checked against anything but itself (an endpoint that leaves out an event and gives an older
-``head()`` with it is consistent), so that the others are asked the same: which block is at a height that all have, and what the
-registry's ``head()`` is there. Where they contradict each other the majority is believed; where there is none, none is: two
-endpoints show a lie, three show the liar.
+A single endpoint can only be checked against itself: one that omits an event and returns a matching older ``head()`` is
+consistent. So all endpoints get the same questions: which block is at a height that all have, and what the registry's ``head()``
+is there. If they contradict each other, the node believes the majority, and none of them if there is no majority. Two endpoints
+reveal a lie, and three reveal the liar.
 
-An endpoint that was left is named in the log and in :attr:`Endpoints.complaints`, and used again once it agrees for a while.
+An endpoint that the node has left is named in the log and in :attr:`Endpoints.complaints`, and used again once it agrees for a
+while.
 """
 
 import asyncio
@@ -29,26 +30,28 @@ COMPARE_EVERY_S = 4.0
 """How often endpoints are compared while one of them is in doubt, or all are on this machine."""
 
 COMPARE_BLOCKS = 10
-"""In how many blocks they are compared once otherwise: it takes three calls of each."""
+"""Otherwise endpoints are compared once in this many blocks, because a comparison takes three calls of each."""
 
 COMPARE_DEADLINE_S = 3.0
-"""How long an endpoint may take to answer for a comparison; a slower one counts as away."""
+"""How long an endpoint may take to answer for a comparison; a slower one counts as unreachable."""
 
 SILENCE_MAX_S = 15.0
 """How long the only endpoint may say nothing."""
 
 BUSY_MAX_S = 180.0
-"""How long the only endpoint may take for one answer while it gives others."""
+"""How long the only endpoint may take for one answer while it answers other requests."""
 
 LAG_MAX_S = 30.0
 """How much older an endpoint's newest block may be than that of the others."""
 
 LEFT_S = 60.0
-"""How long an endpoint that lied is not used again, however well it agrees."""
+"""How long an endpoint that lied stays unused, even if it agrees with the others again."""
 
 SETTLED_S = 0.5
-"""After how long endpoints that give different heads of one block are asked once more. While some mine a block (anvil does) they
-show its state as that of the block before, for some milliseconds."""
+"""How long to wait before asking again, if endpoints return different heads for one block.
+
+While they mine a block, some endpoints (anvil is one) show its state as that of the block before, for some milliseconds.
+"""
 
 FORKS_MAX = 3
 """How often in a row endpoints may show different blocks at one height: during a reorg honest ones do."""
@@ -58,14 +61,14 @@ RPC_HINT = "set VEIL_CHAIN_RPC to endpoints of different operators; with three, 
 
 @dataclass(slots=True)
 class _EndpointState:
-    """Holds what is known of one endpoint. ``complaint`` is empty while it is used or could be."""
+    """Holds what is known of one endpoint. ``complaint`` is empty while the endpoint is usable."""
 
     rpc: Rpc
     complaint: str = ""
     until_s: float = 0.0
     """When it may be used again at the earliest."""
     chain: int | None = None
-    """The chain id is asked for once, while there is no complaint about the endpoint."""
+    """The endpoint's chain id. It is asked for once, and again at each comparison while there is a complaint."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,7 +82,7 @@ class _View:
 class Endpoints:
     """Chooses among the endpoints at ``urls``, of which the preferred ones come first.
 
-    With a single one nothing is compared and nothing is left.
+    With a single endpoint, nothing is compared and nothing is switched.
     """
 
     def __init__(
@@ -100,11 +103,11 @@ class Endpoints:
         self._compare_s = compare_s
         """How long the pause between comparisons is while nothing is in doubt; with 0, COMPARE_BLOCKS blocks."""
         self._measured: tuple[int, int] | None = None
-        """Keeps number and time of the first newest block that was seen here."""
+        """Holds the number and time of the newest block at the first comparison, from which the block time is measured."""
         self._block_s = 0.0
         self._clock = clock or SystemClock()
         alone = len(set(urls)) == 1
-        self._all = [_EndpointState(_only(url) if alone else Rpc(url)) for url in dict.fromkeys(urls)]
+        self._all = [_EndpointState(_sole_endpoint(url) if alone else Rpc(url)) for url in dict.fromkeys(urls)]
         self._used = self._all[0]
         self.are_unchecked = False
         """True while the endpoints still have to show that they serve the right chain. Nothing else is asked of them then."""
@@ -114,23 +117,23 @@ class Endpoints:
 
     @property
     def urls(self) -> list[str]:
-        return [one.rpc.url for one in self._all]
+        return [state.rpc.url for state in self._all]
 
     @property
     def is_one(self) -> bool:
-        """True if there is no other one to ask."""
+        """True if there is only one endpoint."""
         return len(self._all) == 1
 
     @property
     def are_local(self) -> bool:
         """True if all endpoints are on this machine, where no provider counts calls."""
-        return all(one.rpc.is_local for one in self._all)
+        return all(state.rpc.is_local for state in self._all)
 
     @property
     def complaints(self) -> list[str]:
         """Returns what is wrong with endpoints now, one line each; empty when all is well."""
-        found = [f"{one.rpc.name} {one.complaint}" for one in self._all if one.complaint]
-        return [*found, self._dispute] if self._dispute else found
+        lines = [f"{state.rpc.name} {state.complaint}" for state in self._all if state.complaint]
+        return [*lines, self._dispute] if self._dispute else lines
 
     def current(self) -> Rpc:
         """Returns the endpoint to use now, for anything that can be repeated with another. Raises ChainUnavailable."""
@@ -151,7 +154,7 @@ class Endpoints:
     def trusted(self) -> Rpc:
         """Returns the current endpoint, for answers that are believed.
 
-        Raises HeadMismatch while they contradict each other without a majority.
+        Raises HeadMismatch while the endpoints contradict each other without a majority.
         """
         if self._dispute:
             raise HeadMismatch(self._dispute, hint=RPC_HINT)
@@ -159,7 +162,7 @@ class Endpoints:
 
     def leave(self, rpc: Rpc, complaint: str, *, lied: bool = False) -> bool:
         """Switches to another endpoint than ``rpc``. Returns False if there is no better one."""
-        state = next(one for one in self._all if one.rpc is rpc)
+        state = next(candidate for candidate in self._all if candidate.rpc is rpc)
         if len(self._all) == 1:
             return False
         self._complain(state, complaint, lied=lied)
@@ -173,10 +176,10 @@ class Endpoints:
             state.until_s = self._clock.monotonic_s() + self._left_s
 
     def _choose(self) -> bool:
-        """Uses the first endpoint without a complaint. False when there is none: the used one stays."""
+        """Switches to the first endpoint without a complaint if the used one has any. False, with no switch, if there is none."""
         if not self._used.complaint:
             return True
-        better = next((one for one in self._all if not one.complaint), None)
+        better = next((state for state in self._all if not state.complaint), None)
         if better is None:
             return False
         logger.info("using the RPC endpoint %s", better.rpc.name)
@@ -186,7 +189,7 @@ class Endpoints:
     # comparing
 
     async def start(self) -> None:
-        """Finds an endpoint that answers, and goes on comparing all. Raises ChainUnavailable when none does."""
+        """Finds an endpoint that answers, and keeps comparing all of them. Raises ChainUnavailable when none does."""
         if len(self._all) == 1 or self._watching is not None:
             return
         await self.compare()
@@ -196,8 +199,8 @@ class Endpoints:
 
     async def close(self) -> None:
         await cancel_and_wait(self._watching)
-        for one in self._all:
-            await one.rpc.close()
+        for state in self._all:
+            await state.rpc.close()
 
     async def _watch(self) -> None:
         while True:
@@ -213,42 +216,46 @@ class Endpoints:
     async def compare(self) -> None:
         """Compares all endpoints once."""
         tips = dict(zip(map(id, self._all), await asyncio.gather(*map(self._tip, self._all)), strict=True))
-        answering = [one for one in self._all if tips[id(one)] is not None]
+        answering = [state for state in self._all if tips[id(state)] is not None]
         chains = Counter(tip[0] for tip in tips.values() if tip is not None)
         fresh: list[tuple[_EndpointState, int]] = []
-        newest_s = _reference([tip[2] for tip in tips.values() if tip is not None])
-        for one in answering:
-            tip = tips[id(one)]
+        newest_s = _median_time_s([tip[2] for tip in tips.values() if tip is not None])
+        for state in answering:
+            tip = tips[id(state)]
             assert tip is not None
             chain, number, time_s = tip
             if len(chains) > 1 and chain != chains.most_common(1)[0][0]:
-                self._complain(one, f"serves chain {chain}", lied=True)
+                self._complain(state, f"serves chain {chain}", lied=True)
             elif newest_s - time_s > self._lag_max_s:
-                self._complain(one, f"lags: its newest block {number} is {newest_s - time_s} s older than another's", lied=False)
+                self._complain(
+                    state, f"lags: its newest block {number} is {newest_s - time_s} s older than another's", lied=False
+                )
             else:
-                fresh.append((one, number))
+                fresh.append((state, number))
         if fresh:
             number, time_s = max(tip[1:] for tip in tips.values() if tip is not None)
             first, first_s = self._measured = self._measured or (number, time_s)
             self._block_s = (time_s - first_s) / (number - first) if number > first else self._block_s
-            await self._agree([one for one, _ in fresh], min(number for _, number in fresh))
+            await self._compare_at([state for state, _ in fresh], min(number for _, number in fresh))
         self._choose()
 
-    async def _tip(self, one: _EndpointState) -> tuple[int, int, int] | None:
+    async def _tip(self, state: _EndpointState) -> tuple[int, int, int] | None:
         """Returns chain id, number and time of the newest block; None when it does not answer."""
         try:
             async with asyncio.timeout(COMPARE_DEADLINE_S):
                 calls: list[Call] = [("eth_getBlockByNumber", ["latest", False])]
-                newest, *chain = await one.rpc.batch(calls if one.chain and not one.complaint else [*calls, ("eth_chainId", [])])
+                newest, *chain = await state.rpc.batch(
+                    calls if state.chain and not state.complaint else [*calls, ("eth_chainId", [])]
+                )
                 header = newest.value(Header)
-                one.chain = int(chain[0].value(str), 16) if chain else one.chain
-                return one.chain or 0, int(header.number, 16), int(header.timestamp, 16)
+                state.chain = int(chain[0].value(str), 16) if chain else state.chain
+                return state.chain or 0, int(header.number, 16), int(header.timestamp, 16)
         except (ChainUnavailable, TimeoutError, ValueError) as error:
-            if not one.complaint:
-                self._complain(one, f"does not answer ({str(error) or 'too slow'})", lied=False)
+            if not state.complaint:
+                self._complain(state, f"does not answer ({error or 'too slow'})", lied=False)
             return None
 
-    async def _agree(self, fresh: list[_EndpointState], height: int) -> None:
+    async def _compare_at(self, fresh: list[_EndpointState], height: int) -> None:
         """Checks whether all have the same block and the same head() at ``height``."""
         views = await self._views(fresh, height)
         if len({view.head for _, view in views if view.head is not None}) > 1:
@@ -259,59 +266,59 @@ class Endpoints:
             self._forks += 1
             if self._forks < FORKS_MAX:
                 return
-            self._judge([(one, view.block) for one, view in views], f"shows another block {height} than")
+            self._judge([(state, view.block) for state, view in views], f"shows another block {height} than")
             return
         self._forks = 0
-        heads = [(one, view.head) for one, view in views if view.head is not None]
+        heads = [(state, view.head) for state, view in views if view.head is not None]
         if len({head for _, head in heads}) > 1:
             self._judge(heads, f"shows other events up to block {height} than")
             return
         self._dispute = ""
-        for one, _ in views:
-            if one.complaint and self._clock.monotonic_s() >= one.until_s:
-                logger.info("the RPC endpoint %s agrees with the others again", one.rpc.name)
-                one.complaint = ""
+        for state, _ in views:
+            if state.complaint and self._clock.monotonic_s() >= state.until_s:
+                logger.info("the RPC endpoint %s agrees with the others again", state.rpc.name)
+                state.complaint = ""
 
-    async def _views(self, asked: Sequence[_EndpointState], height: int) -> list[tuple[_EndpointState, _View]]:
+    async def _views(self, states: Sequence[_EndpointState], height: int) -> list[tuple[_EndpointState, _View]]:
         """Returns the views of the endpoints that answer."""
-        views = await asyncio.gather(*(self._view(one, height) for one in asked))
-        return [(one, view) for one, view in zip(asked, views, strict=True) if view is not None]
+        views = await asyncio.gather(*(self._view(state, height) for state in states))
+        return [(state, view) for state, view in zip(states, views, strict=True) if view is not None]
 
-    async def _view(self, one: _EndpointState, height: int) -> _View | None:
+    async def _view(self, state: _EndpointState, height: int) -> _View | None:
         try:
             async with asyncio.timeout(COMPARE_DEADLINE_S):
-                header = await one.rpc.call(Header, "eth_getBlockByNumber", hex(height), False)
+                header = await state.rpc.call(Header, "eth_getBlockByNumber", hex(height), False)
                 where: Any = {"blockHash": header.hash}
                 try:
-                    head = await one.rpc.call(str, "eth_call", {"to": self._registry, "data": HEAD_CALL}, where)
+                    head = await state.rpc.call(str, "eth_call", {"to": self._registry, "data": HEAD_CALL}, where)
                 except RpcRefused:
                     return _View(header.hash, None)
                 return _View(header.hash, head)
         except (ChainUnavailable, TimeoutError) as error:
-            logger.debug("%s did not say what is at block %d: %s", one.rpc.name, height, error)
+            logger.debug("%s did not say what is at block %d: %s", state.rpc.name, height, error)
             return None
 
     def _judge(self, answers: Sequence[tuple[_EndpointState, str | None]], what: str) -> None:
         """Leaves the minority, and believes no endpoint if there is no majority."""
-        said, count = Counter(answer for _, answer in answers).most_common(1)[0]
+        commonest, count = Counter(answer for _, answer in answers).most_common(1)[0]
         if 2 * count <= len(answers):
-            names = ", ".join(one.rpc.name for one, _ in answers)
+            names = ", ".join(state.rpc.name for state, _ in answers)
             if not self._dispute:
                 logger.error("the RPC endpoints %s contradict each other: the node trusts none of them", names)
             self._dispute = f"the RPC endpoints {names} contradict each other: one {what} the others"
             return
         self._dispute = ""
-        for one, answer in answers:
-            if answer != said:
-                self._complain(one, f"{what} {count} others", lied=True)
+        for state, answer in answers:
+            if answer != commonest:
+                self._complain(state, f"{what} {count} others", lied=True)
 
 
-def _only(url: str) -> Rpc:
-    """Returns an endpoint without another that could be asked in its place: it is waited for while it is busy."""
+def _sole_endpoint(url: str) -> Rpc:
+    """Returns the client for a sole endpoint. No other could be asked in its place, so the client waits while it is busy."""
     return Rpc(url, deadline_s=SILENCE_MAX_S, busy_max_s=BUSY_MAX_S)
 
 
-def _reference(times_s: list[int]) -> int:
-    """Returns the time of a newest block that no single endpoint can push up, where there are three or more."""
+def _median_time_s(times_s: list[int]) -> int:
+    """Returns the median time of the endpoints' newest blocks. With three or more, no single endpoint can push it up."""
     ordered = sorted(times_s, reverse=True)
     return ordered[(len(ordered) - 1) // 2] if ordered else 0

@@ -8,7 +8,7 @@ from veil.chain.ports import Finality
 from veil.types import Address
 
 YOUNG_BLOCKS = 64
-"""A chain with fewer blocks may say that only its first one is final."""
+"""A chain with no more blocks than this may report only its first block as final."""
 
 HINT = (
     "set VEIL_FINALITY=latest on all nodes if the chain's blocks are final at once (QBFT, IBFT), or use an endpoint that "
@@ -35,11 +35,11 @@ def block_of(answer: RpcAnswer, newest: int) -> int | None:
 
 
 async def deepest(rpc: Sequence[str]) -> Finality:
-    """Returns the level that the nodes of a new registry can wait for. Raises ChainUnavailable."""
+    """Returns the deepest level of finality that the nodes of a new registry can wait for. Raises ChainUnavailable."""
     endpoints = Endpoints(rpc, registry=Address("0x" + "0" * 40))
     try:
         newest, final = await endpoints.current().batch([ask(Finality.LATEST), ask(Finality.FINALIZED)])
-        known = block_of(final, int(newest.value(Header).number, 16)) is not None
-        return Finality.FINALIZED if known else Finality.LATEST
+        has_final_blocks = block_of(final, int(newest.value(Header).number, 16)) is not None
+        return Finality.FINALIZED if has_final_blocks else Finality.LATEST
     finally:
         await endpoints.close()

@@ -1,7 +1,7 @@
 """Classifies an endpoint's refusals: a rate limit, missing state, too many blocks or calls, or no JSON-RPC at all.
 
 Codes and words differ between clients and providers, and one code means different things: -32005 is "too many requests" here and
-"too many blocks" there. So words decide where a code does not.
+"too many blocks" there. So the message decides where the code is ambiguous.
 """
 
 import re
@@ -9,7 +9,7 @@ from email.utils import parsedate_to_datetime
 
 TOO_OFTEN_STATUSES = (429,)
 TOO_LARGE_STATUS = 413
-"""QuickNode answers so to a range that is too wide, proxies to a batch that is too long."""
+"""QuickNode sends this status for a range that is too wide, and proxies for a batch that is too long."""
 
 TOO_OFTEN_CODES = (429, -32007)
 _TOO_OFTEN = re.compile(
@@ -37,29 +37,29 @@ WORDS_MAX = 120
 
 
 def is_asked_too_often(code: int, message: str) -> bool:
-    """True if the same question is answered later: it is no judgement about the question."""
+    """True if the refusal is a rate limit: it says nothing about the request, which will be answered later."""
     return code in TOO_OFTEN_CODES or ("revert" not in message.lower() and _TOO_OFTEN.search(message) is not None)
 
 
 def is_about_the_batch(message: str) -> bool:
-    """True if a call was refused for the batch that it came in. A contract may have the word in its own refusal."""
+    """True if a call was refused because of its batch. A revert does not count: a contract may use the word "batch" too."""
     return "batch" in message.lower() and "revert" not in message.lower()
 
 
 def is_behind(message: str) -> bool:
-    """True if the endpoint lacks a block or its state: not yet, or not any more."""
+    """True if the endpoint lacks a block or its state, because it does not have it yet or has dropped it."""
     return _BEHIND.search(message) is not None
 
 
 def is_too_much_found(message: str) -> bool:
-    """True if a range of blocks was refused for what is in it, which says nothing about the next range."""
+    """True if a range of blocks was refused for what it contains. That says nothing about the next range."""
     return _TOO_MUCH.search(message) is not None
 
 
 def blocks_granted(message: str, refused: int) -> int | None:
-    """Returns how many blocks would be searched at once, if a refusal of ``refused`` blocks says so, and else None."""
-    if (works := _BLOCKS.search(message)) is not None:
-        granted = int(works[2], 16) - int(works[1], 16) + 1
+    """Returns how many blocks the endpoint would search at once, if its refusal of ``refused`` blocks says so; else None."""
+    if (suggested_range := _BLOCKS.search(message)) is not None:
+        granted = int(suggested_range[2], 16) - int(suggested_range[1], 16) + 1
         return granted if 0 < granted < refused else None
     if is_too_much_found(message):
         return None
@@ -68,7 +68,7 @@ def blocks_granted(message: str, refused: int) -> int | None:
 
 
 def retry_after_s(header: str, now_s: float) -> float:
-    """Returns what ``Retry-After`` asks for: seconds or a date; 0 where it says nothing that can be read."""
+    """Returns how long ``Retry-After`` (seconds or a date) asks the client to wait; 0 if the header cannot be read."""
     try:
         return max(0.0, float(header) if header.strip().isdigit() else parsedate_to_datetime(header).timestamp() - now_s)
     except (TypeError, ValueError):

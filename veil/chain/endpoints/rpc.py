@@ -1,9 +1,9 @@
 """Speaks JSON-RPC over kept connections, with many calls in one request, and decides which failures are worth a retry.
 
-An endpoint that takes no batches, or only shorter ones, gets shorter ones, down to single calls. One that says that it is asked
-too often is left alone for as long as it wants, by all callers (:mod:`veil.chain.endpoints.refusals` tells that from other
-refusals). Providers count each call of a batch, and a long one can be more than they ever allow in a second: the next is shorter
-then.
+An endpoint that accepts no batches, or only shorter ones, gets shorter ones, down to single calls. If an endpoint reports a rate
+limit, it gets a *rest*: all callers pause for as long as it asks (:mod:`veil.chain.endpoints.refusals` tells a rate limit from
+other refusals). Providers count each call of a batch, and a long batch can exceed all that they allow in a second, so the next
+batch is then shorter.
 """
 
 import asyncio
@@ -26,10 +26,10 @@ Call = tuple[str, Sequence[Any]]
 """A call consists of a method and its parameters."""
 
 RESPONSE_DEADLINE_S = 30.0
-"""How long one request may take before the endpoint counts as away."""
+"""How long one request may take before the endpoint counts as unreachable."""
 
 ALIVE: Call = ("eth_chainId", [])
-"""An endpoint can answer this call whatever else it does."""
+"""An endpoint can answer this call however busy it is."""
 
 AWAY_HINT = "start the chain, or set VEIL_CHAIN_RPC to an endpoint that is up"
 NO_ENDPOINT_HINT = "is this an RPC endpoint?"
@@ -44,13 +44,13 @@ LATEST_TRIES_MAX = 4
 """How often the latest state is asked for. An endpoint that keeps no older one loses it when a block arrives during the call."""
 
 REST_FIRST_S = 1.0
-"""How long an endpoint that is asked too often is left alone, when it does not say how long. Each further time doubles it."""
+"""How long the first rest after a rate limit lasts, if the endpoint names no time. Each further one in a row doubles it."""
 
 REST_MAX_S = 60.0
 RETRY_AFTER_MAX_S = 3600.0
 
 REST_WAITED_S = 8.0
-"""How much of an endpoint's rest a call waits for; before a longer rest it fails at once."""
+"""How long a call waits at most for an endpoint's rest to end. If more of the rest remains, the call fails at once."""
 
 T = TypeVar("T")
 
@@ -121,7 +121,7 @@ _ANY = msgspec.json.Decoder(list[_Response] | _Response)
 
 
 class Rpc:
-    """Talks to one endpoint. Raises ChainUnavailable when it is away, RpcRefused when it answers with an error.
+    """Talks to one endpoint. Raises ChainUnavailable when it is unreachable, RpcRefused when it answers with an error.
 
     ``busy_max_s``: how long a request may take, instead of ``deadline_s``, while the endpoint answers another one.
     """
@@ -132,23 +132,23 @@ class Rpc:
         self.url = url
         parts = urlsplit(url)
         self.name = f"{parts.scheme}://{parts.hostname}" + (f":{parts.port}" if parts.port else "")
-        """People see this name: it lacks the path, in which many providers have a secret."""
+        """Messages show this name. It omits the URL's path, in which many providers put a secret."""
         self.is_local = _is_loopback(parts.hostname or "")
         self._deadline_s = deadline_s
         self._busy_max_s = busy_max_s
         self._session: aiohttp.ClientSession | None = None  # noqa: TID251 - VEIL_CHAIN_RPC
         self.log_blocks_granted = 0
-        """How many blocks the endpoint has searched for logs at once, at most."""
+        """The largest number of blocks that the endpoint has searched for logs at once."""
         self.log_blocks_refused: int | None = None
         """How many blocks the smallest range had that the endpoint refused."""
         self._batch_max = BATCH_MAX
         self._at_once = BATCH_MAX
-        """How many calls it has not found too many lately."""
+        """How many calls are sent at once. A rate limit lowers this number, and each success raises it by one."""
         self._clock = clock or SystemClock()
         self._rests = 0
-        """How often in a row it wanted fewer calls."""
-        self._rested_s = float("-inf")
-        """When it may be asked again."""
+        """How many rate limits the endpoint has reported in a row."""
+        self._rest_until_s = float("-inf")
+        """When the endpoint's rest ends, by the monotonic clock."""
         self.answered_s = float("-inf")
         """When it last answered, by the monotonic clock."""
 
@@ -174,15 +174,16 @@ class Rpc:
         return answer
 
     async def _alone(self, method: str, params: Sequence[Any]) -> "RpcAnswer":
-        found = await self._post({"jsonrpc": "2.0", "id": 0, "method": method, "params": params})
-        if isinstance(found, list):
+        reply = await self._post({"jsonrpc": "2.0", "id": 0, "method": method, "params": params})
+        if isinstance(reply, list):
             raise ChainUnavailable(f"{self.name}: several answers to one call", hint=NO_ENDPOINT_HINT)
-        return RpcAnswer(self.name, found, method)
+        return RpcAnswer(self.name, reply, method)
 
     async def batch(self, calls: Sequence[Call]) -> list["RpcAnswer"]:
         """Makes several calls in one request; each answer is read on its own, as one may fail without the others.
 
-        If one lost the latest state, all are made again: callers compare the answers with each other.
+        If one call fails because the endpoint has lost the latest state, all are repeated: callers compare the answers with each
+        other.
         """
         for _ in range(LATEST_TRIES_MAX):
             answers = await self._in_chunks(calls)
@@ -198,7 +199,7 @@ class Rpc:
                 if self._batch_max == 1:
                     answers += await asyncio.gather(*(self._alone(*call) for call in chunk))
                 else:
-                    answers += await self._together(chunk[: self._batch_max])
+                    answers += await self._batch_call(chunk[: self._batch_max])
             except AskedTooOften:
                 if len(chunk) == 1:
                     raise
@@ -207,25 +208,27 @@ class Rpc:
                 self._at_once = min(self._at_once + 1, BATCH_MAX)
         return answers
 
-    async def _together(self, calls: Sequence[Call]) -> list["RpcAnswer"]:
-        """Returns the answers to the first calls: to all, unless the endpoint refuses so many. The next batch is then halved.
+    async def _batch_call(self, calls: Sequence[Call]) -> list["RpcAnswer"]:
+        """Sends one batch, and returns its answers. If it is refused as too long, returns the first ones and halves the next.
 
         Endpoints refuse with one error, with a list of one error (geth), with an error for each call, or by leaving answers out.
         """
-        found = await self._post(
+        reply = await self._post(
             [{"jsonrpc": "2.0", "id": i, "method": method, "params": params} for i, (method, params) in enumerate(calls)]
         )
-        by_id = {str(response.id): response for response in found} if isinstance(found, list) else {}
+        by_id = {str(response.id): response for response in reply} if isinstance(reply, list) else {}
         responses = [by_id.get(str(index), _Response()) for index in range(len(calls))]
-        said = [one.error.message for one in (found if isinstance(found, list) else [found]) if one.error]
-        if not all(one.is_answer for one in responses) or any(map(refusals.is_about_the_batch, said)):
+        messages = [response.error.message for response in (reply if isinstance(reply, list) else [reply]) if response.error]
+        if not all(response.is_answer for response in responses) or any(map(refusals.is_about_the_batch, messages)):
             self._batch_max = max(1, min(self._batch_max, len(calls) // 2))
-            logger.info("%s refuses a batch of %d calls (%s)", self.name, len(calls), said[0] if said else "answers are missing")
-            responses = list(takewhile(lambda one: one.is_answer and one.error is None, responses))
+            logger.info(
+                "%s refuses a batch of %d calls (%s)", self.name, len(calls), messages[0] if messages else "answers are missing"
+            )
+            responses = list(takewhile(lambda response: response.is_answer and response.error is None, responses))
         return [RpcAnswer(self.name, response, method) for response, (method, _) in zip(responses, calls, strict=False)]
 
     async def _post(self, body: Any) -> list[_Response] | _Response:
-        await self._rest()
+        await self._wait_out_rest()
         data = msgspec.json.encode(body)
         try:
             try:
@@ -234,54 +237,54 @@ class Rpc:
                 # Endpoints close connections that were idle, perhaps in this moment.
                 status, headers, text = await self._exchange(data)
         except (TimeoutError, OSError, aiohttp.ClientError) as error:
-            said = str(error) or (f"nothing came in {self._deadline_s:g} s" if isinstance(error, TimeoutError) else repr(error))
-            raise ChainUnavailable(f"the chain's endpoint {self.name} does not answer: {said}", hint=AWAY_HINT) from error
-        found = self._read(status, headers, text)
+            cause = str(error) or (f"nothing came in {self._deadline_s:g} s" if isinstance(error, TimeoutError) else repr(error))
+            raise ChainUnavailable(f"the chain's endpoint {self.name} does not answer: {cause}", hint=AWAY_HINT) from error
+        reply = self._read(status, headers, text)
         self.answered_s = self._clock.monotonic_s()
-        return found
+        return reply
 
     def _read(self, status: int, headers: Mapping[str, str], text: bytes) -> list[_Response] | _Response:
         """Returns the JSON-RPC answers in an HTTP one. Raises AskedTooOften, or ChainUnavailable if there are none."""
-        found: list[_Response] | _Response | None
+        reply: list[_Response] | _Response | None
         try:
-            found = _ANY.decode(text)
+            reply = _ANY.decode(text)
         except (msgspec.DecodeError, UnicodeDecodeError):
-            found = None
-        each = found if isinstance(found, list) else [] if found is None else [found]
-        errors = [one.error for one in each if one.error is not None]
-        often = next((error.message for error in errors if refusals.is_asked_too_often(error.code, error.message)), "")
-        if status in refusals.TOO_OFTEN_STATUSES or often:
-            self._leave_alone(refusals.retry_after_s(headers.get("Retry-After", ""), self._clock.now_s()))
+            reply = None
+        responses = reply if isinstance(reply, list) else [] if reply is None else [reply]
+        errors = [response.error for response in responses if response.error is not None]
+        rate_limit = next((error.message for error in errors if refusals.is_asked_too_often(error.code, error.message)), "")
+        if status in refusals.TOO_OFTEN_STATUSES or rate_limit:
+            self._begin_rest(refusals.retry_after_s(headers.get("Retry-After", ""), self._clock.now_s()))
             raise AskedTooOften(
-                f"{self.name} wants fewer calls: {often or refusals.first_words(text) or f'HTTP {status}'}", hint=OFTEN_HINT
+                f"{self.name} wants fewer calls: {rate_limit or refusals.first_words(text) or f'HTTP {status}'}", hint=OFTEN_HINT
             )
         if status == refusals.TOO_LARGE_STATUS and not errors:
             return _Response(error=_Error(status, refusals.first_words(text) or "the request is too large"))
-        if found is None or not all(one.is_answer for one in each):
-            said = f"HTTP {status}: {refusals.first_words(text) or 'nothing'}"
-            raise ChainUnavailable(f"{self.name} gives no JSON-RPC answer, but {said}", hint=refusals.hint(status))
+        if reply is None or not all(response.is_answer for response in responses):
+            description = f"HTTP {status}: {refusals.first_words(text) or 'nothing'}"
+            raise ChainUnavailable(f"{self.name} gives no JSON-RPC answer, but {description}", hint=refusals.hint(status))
         self._rests = 0
-        return found
+        return reply
 
-    def _leave_alone(self, wanted_s: float) -> None:
+    def _begin_rest(self, wanted_s: float) -> None:
         """Begins a rest. ``wanted_s`` is how long the endpoint asked for, or 0 if it did not say."""
         self._rests = min(self._rests + 1, 16)
         rest_s = min(wanted_s, RETRY_AFTER_MAX_S) or min(REST_FIRST_S * 2 ** (self._rests - 1), REST_MAX_S)
         now_s = self._clock.monotonic_s()
-        level = logging.WARNING if now_s > self._rested_s + REST_MAX_S else logging.DEBUG  # not for each of many in a row
-        self._rested_s = now_s + rest_s
+        level = logging.WARNING if now_s > self._rest_until_s + REST_MAX_S else logging.DEBUG  # not for each of many in a row
+        self._rest_until_s = now_s + rest_s
         logger.log(level, "%s wants fewer calls: pausing for %.0f s", self.name, rest_s)
 
-    async def _rest(self) -> None:
-        """Waits until it may be asked again. Raises AskedTooOften where that is long."""
-        left_s = self._rested_s - self._clock.monotonic_s()
+    async def _wait_out_rest(self) -> None:
+        """Waits until the endpoint's rest ends. Raises AskedTooOften if that would take longer than REST_WAITED_S."""
+        left_s = self._rest_until_s - self._clock.monotonic_s()
         if left_s > REST_WAITED_S:
             raise AskedTooOften(f"{self.name} wants no calls for {left_s:.0f} s more", hint=OFTEN_HINT)
         if left_s > 0:
             await asyncio.sleep(left_s)
 
     async def _exchange(self, data: bytes) -> tuple[int, Mapping[str, str], bytes]:
-        """Raises TimeoutError, OSError, aiohttp.ClientError."""
+        """Sends one request within its deadline. Raises TimeoutError, OSError, aiohttp.ClientError."""
         async with call_deadline(self._deadline_s, self._busy_max_s, self._ask_short):
             return await self._send(data)
 
@@ -291,7 +294,7 @@ class Rpc:
 
     async def _send(self, data: bytes) -> tuple[int, Mapping[str, str], bytes]:
         if self._session is None:
-            # Proxies of the environment, as every other program here uses them; never for this machine itself.
+            # Use the environment's proxies, as other programs do, but never for an endpoint on this machine.
             self._session = aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=None), trust_env=not self.is_local)  # noqa: TID251 - VEIL_CHAIN_RPC
         async with self._session.post(self.url, data=data, headers={"Content-Type": "application/json"}) as response:
             return response.status, response.headers, await response.read()
@@ -310,7 +313,7 @@ def _is_loopback(host: str) -> bool:
 
 
 class RpcAnswer:
-    """Holds one answer, not read yet."""
+    """Holds one answer whose result is not decoded yet."""
 
     def __init__(self, endpoint: str, response: _Response, method: str) -> None:
         self._endpoint = endpoint
@@ -324,10 +327,10 @@ class RpcAnswer:
 
     def value(self, kind: type[T]) -> T:
         """Returns the result. Raises RpcRefused or, when it has another form (or is null), ChainUnavailable."""
-        found = self.optional(kind)
-        if found is None:
+        result = self.optional(kind)
+        if result is None:
             raise ChainUnavailable(f"{self._endpoint}: {self._method} found nothing", hint="does the endpoint lag?")
-        return found
+        return result
 
     def optional(self, kind: type[T]) -> T | None:
         """Returns the result, or None where the endpoint says null. Raises as :meth:`value`."""

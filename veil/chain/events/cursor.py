@@ -1,8 +1,8 @@
-"""Tracks how far one follower of the registry is: the logs that it has given out, remembers, and has yet to prove.
+"""Tracks one follower of the registry: which logs it has yielded, which blocks it remembers, and which logs await proof.
 
-Logs are proven by a ``head()`` that they lead to. That may come later than they: of a block whose state is gone there is
-none, and while a block is being mined some endpoints show its state before they show the block. So a head that is ahead of
-the logs is kept, and proves them once they reach it.
+Logs are proven by a ``head()`` that equals the hash chain over them. That head may come later than the logs: there is none for a
+block whose state is gone. It may also come earlier: while a block is being mined, some endpoints show its state before they show
+the block. So the cursor keeps a head that is ahead of the logs, and that head proves them once they reach it.
 """
 
 import bisect
@@ -19,13 +19,13 @@ from veil.store.collector import collector_paused
 from veil.types import Address
 
 BLOCKS_REMEMBERED = 4096
-"""How many blocks a fork point is looked for among, at most; deeper, everything is read again.
+"""How many blocks are remembered at most, to find a fork point. After a deeper reorg, everything is read again.
 
 An hour of a chain with four blocks a second leaves some 200, beside those with events.
 """
 
 THINNED_EACH = 512
-"""After so many more blocks the older ones are thinned out."""
+"""The remembered blocks are thinned out whenever their number reaches a multiple of this."""
 
 FORK_SHARE = 1 / 16
 """How much deeper than necessary a follower may go back, as a share of the reorg's depth."""
@@ -43,41 +43,48 @@ class SeenBlock:
 
 
 class LogCursor:
-    """Marks a follower's place: all up to block ``tip`` was given out, and ``unchecked`` follows up to block ``fetched``."""
+    """Marks a follower's place. It has yielded all up to block ``tip``; ``unchecked`` has the logs up to block ``fetched``."""
 
     def __init__(self, rpc: Rpc, registry: Address, tip: int, head: RegistryHead, known: Sequence[Block], kept: Unproven) -> None:
         self.rpc = rpc
         self.registry = registry
         self.told_by_another = bool(known)
-        """Whether an earlier endpoint (or one of an earlier run) said what is remembered, and this one not yet the same."""
+        """True while the remembered blocks come from another endpoint or an earlier run, and this endpoint has not confirmed
+        them.
+        """
         self.tip = tip
         self.head = head
-        self.seen = _thinned([SeenBlock(b.number, b.hash, head if b.number == tip else b.head) for b in known if b.number <= tip])
+        self.seen = _thin_out(
+            [SeenBlock(b.number, b.hash, head if b.number == tip else b.head) for b in known if b.number <= tip]
+        )
         self.ranges = Ranges(rpc, registry)
         self.unchecked: list[RawLog] = []
         self.heads = [head]
-        """Holds the heads before, between and after ``unchecked``; fewer than that where a log is missing or out of order."""
+        """Holds the head before ``unchecked``, and the head after each of its logs.
+
+        It ends where a log is missing or out of order.
+        """
         self.promised: RegistryHead | None = None
         """Holds the newest head() that was ahead of the logs."""
         self.fetched = self.newest = tip
-        """``newest`` is the endpoint's newest block as of the last look."""
+        """``newest`` is the endpoint's newest block as of the last poll."""
         self._kept = kept
-        found, self.fetched = kept.recall(tip, head)
-        self.add(found)
+        recalled, self.fetched = kept.recall(tip, head)
+        self.add(recalled)
         self.mismatches = 0
         self.lost = 0
         """How often in a row the endpoint had no block where it must have one."""
         self.unproven = 0
         """How often in a row there was no head() to prove what is unchecked."""
         self.levels: dict[Finality, int] = {}
-        self.eventful = next((one.number for one in self.seen if one.head == head), tip)
-        """No event was given out of a block after this one."""
+        self.eventful = next((block.number for block in self.seen if block.head == head), tip)
+        """No block after this one has yielded an event."""
         self.quiet = True
-        """Whether the registry may be where the cursor is: not while there are events to catch up with."""
+        """True if the registry may be unchanged since the cursor. False while there are events to catch up with."""
         self.looks = 0
 
     def ask(self, rpc: Rpc) -> None:
-        """Goes on with the endpoint ``rpc``."""
+        """Continues with the endpoint ``rpc``."""
         if rpc is not self.rpc:
             self.begin_again()
             self.rpc, self.told_by_another = rpc, True
@@ -91,7 +98,7 @@ class LogCursor:
     def remember(self, number: int, block_hash: bytes, head: RegistryHead) -> None:
         self.seen.append(SeenBlock(number, block_hash, head))
         if len(self.seen) % THINNED_EACH == 0:
-            self.seen = _thinned(self.seen)
+            self.seen = _thin_out(self.seen)
 
     @collector_paused()
     def add(self, found: Sequence[RawLog]) -> None:
@@ -119,14 +126,14 @@ class LogCursor:
         return self.whole and head.rv > self.heads[-1].rv
 
     def proven(self) -> int | None:
-        """Returns how many of the logs the promised head proves; None when they contradict it."""
+        """Returns how many of the ``unchecked`` logs the ``promised`` head proves; None if they contradict it."""
         if self.promised is None or self.promised.rv > self.heads[-1].rv:
             return 0
         count = self.promised.rv - self.head.rv
         return count if self.heads[count] == self.promised else None
 
     def settle(self, tip: int, count: int) -> None:
-        """Notes that block ``tip`` and the first ``count`` logs were given out."""
+        """Notes that block ``tip`` and the first ``count`` logs were yielded."""
         self.tip, self.head = tip, self.heads[count]
         self._kept.forget()
         self.unchecked, self.heads = self.unchecked[count:], self.heads[count:]
@@ -138,7 +145,7 @@ class LogCursor:
             self.promised = None
 
     def begin_again(self) -> None:
-        """Goes on from ``tip``: what came after it is asked for once more."""
+        """Drops what was fetched after ``tip``, so that it is requested again."""
         self.ranges.forget()
         self._move(self.tip, self.head)
 
@@ -158,10 +165,10 @@ class LogCursor:
         return Rollback(tip)
 
 
-def _thinned(seen: list[SeenBlock]) -> list[SeenBlock]:
-    """Keeps fewer blocks the older they are, but all with events: so nothing is taken back that still holds."""
+def _thin_out(seen: list[SeenBlock]) -> list[SeenBlock]:
+    """Keeps fewer blocks the older they are, but every block with events, so that a rollback undoes no valid event."""
     kept = seen[:1]
-    for one, after in pairwise(seen[1:]):
-        if one.head != kept[-1].head or after.number - kept[-1].number > (seen[-1].number - one.number) * FORK_SHARE:
-            kept.append(one)
+    for block, following in pairwise(seen[1:]):
+        if block.head != kept[-1].head or following.number - kept[-1].number > (seen[-1].number - block.number) * FORK_SHARE:
+            kept.append(block)
     return [*kept, *seen[1:][-1:]][-BLOCKS_REMEMBERED:]

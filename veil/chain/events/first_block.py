@@ -32,31 +32,31 @@ class _Answer(NamedTuple):
 
 
 async def check_first_block(urls: Sequence[str], registry: Address, block: int) -> None:
-    """Raises ConfigInvalid if the registry has events before ``block``. Where the endpoints cannot tell, it returns."""
+    """Raises ConfigInvalid if the registry has events before ``block``. Passes if the endpoints cannot tell."""
     if block == 0:
         return
-    answers = [one for one in await asyncio.gather(*(_ask(url, registry, block) for url in urls)) if one is not None]
-    if not answers or not all(one.is_late for one in answers):
+    answers = [answer for answer in await asyncio.gather(*(_ask(url, registry, block) for url in urls)) if answer is not None]
+    if not answers or not all(answer.is_late for answer in answers):
         return
-    newest = max(one.newest for one in answers)
-    first = min((one.first for one in answers if one.first is not None), default=None)
+    newest = max(answer.newest for answer in answers)
+    first = min((answer.first for answer in answers if answer.first is not None), default=None)
     after = f"the chain's newest block, {newest}" if block > newest else "the registry's first block"
-    right = "" if first is None else f"; the right value is {first}"
+    advice = "" if first is None else f"; the right value is {first}"
     raise ConfigInvalid(
-        f"VEIL_CONTRACT_BLOCK={block} is after {after}{right}",
+        f"VEIL_CONTRACT_BLOCK={block} is after {after}{advice}",
         hint="set it to the block in which the registry was deployed (0 works too, and is slower), and restart the node",
     )
 
 
 async def _ask(url: str, registry: Address, block: int) -> _Answer | None:
-    """Returns None if the endpoint does not answer."""
-    alone = Endpoints([url], registry=registry)
+    """Asks one endpoint whether the registry has events before ``block``. Returns None if it does not answer."""
+    endpoint = Endpoints([url], registry=registry)
     try:
-        return await _look(alone, registry, block)
+        return await _look(endpoint, registry, block)
     except (ChainUnavailable, HeadMismatch):
         return None
     finally:
-        await alone.close()
+        await endpoint.close()
 
 
 async def _look(endpoint: Endpoints, registry: Address, block: int) -> _Answer:

@@ -1,4 +1,4 @@
-"""Reads a registry's whole history: once for programs that run no node, and anew after a reorg too deep to undo."""
+"""Reads a registry's whole history: once for programs that run no node, and again after a reorg too deep to undo."""
 
 import asyncio
 import logging
@@ -20,7 +20,7 @@ logger = logging.getLogger(__name__)
 async def keep_up(chain: Chain, projection: Projection, hear: Callable[[BlockEvents], None] = lambda block: None) -> None:
     """Keeps ``projection`` up to date as :func:`veil.chain.events.projector.follow` does, through reorgs of any depth.
 
-    While its history is read anew the projection stays as it was, so that nothing seems to be gone.
+    While the history is read again, the projection stays as it was, so that nothing seems to have disappeared.
     """
     while True:
         try:
@@ -42,8 +42,8 @@ async def read_registry(chain: Chain, *, timeout_s: float = READ_TIMEOUT_S) -> P
     head = await chain.head()
     projection = Projection(None, chain.cluster)
     following = asyncio.create_task(follow(chain, projection))
-    reached = until_read(chain, projection, lambda: projection.head()[0] >= head.rv, silence_s=timeout_s)
-    waiting = asyncio.create_task(reached)
+    reaching_head = until_read(chain, projection, lambda: projection.head()[0] >= head.rv, silence_s=timeout_s)
+    waiting = asyncio.create_task(reaching_head)
     try:
         await asyncio.wait((following, waiting), return_when=asyncio.FIRST_COMPLETED)
         if following.done():
@@ -68,11 +68,11 @@ async def until_read(
     Raises DeadlineExceeded when nothing was read for ``silence_s``, or after ``longest_s``.
     """
     now = asyncio.get_running_loop().time
-    last_s = now() + longest_s
+    deadline_s = now() + longest_s
     while True:
         looked_s = chain.looked_s
         try:
-            return await projection.wait_until(holds, min(silence_s, last_s - now()))
+            return await projection.wait_until(holds, min(silence_s, deadline_s - now()))
         except DeadlineExceeded:
-            if chain.looked_s == looked_s or now() >= last_s:
+            if chain.looked_s == looked_s or now() >= deadline_s:
                 raise

@@ -1,8 +1,8 @@
 """Decodes the registry's logs, and computes the hash chain over them.
 
 All events of the registry have one shape (four topics, the second is rv), so a reader folds them without knowing any.
-OpenZeppelin's own events stand outside and are skipped: what they say is said again in the chain. Decoding is by hand: the
-layouts are few, fixed by the ABI (checked by a test), and the generic decoder is several times slower.
+OpenZeppelin's own events are outside the hash chain and are skipped: the registry's events repeat what they say. Decoding is by
+hand: the layouts are few, fixed by the ABI (checked by a test), and the generic decoder is several times slower.
 """
 
 import functools
@@ -43,7 +43,7 @@ class RawLog(msgspec.Struct, frozen=True, gc=False):
 
 
 def parse(entry: LogEntry) -> RawLog:
-    """Returns the bytes of a JSON log. Raises HeadMismatch for anything that is none."""
+    """Converts a JSON log to bytes. Raises HeadMismatch if it is malformed."""
     try:
         block, block_hash, timestamp_s = _block(entry.block_number, entry.block_hash, entry.block_timestamp)
         topics = tuple([bytes.fromhex(topic[2:]) for topic in entry.topics])
@@ -54,7 +54,7 @@ def parse(entry: LogEntry) -> RawLog:
 
 @functools.lru_cache(maxsize=16)
 def _block(number: str, block_hash: str, timestamp: str | None) -> tuple[int, bytes, int | None]:
-    """Logs of one block come one after the other."""
+    """Parses a log's block fields. The cache pays, because the logs of one block come one after the other."""
     return int(number, 16), bytes.fromhex(block_hash[2:]), int(timestamp, 16) if timestamp else None
 
 
@@ -64,7 +64,7 @@ def in_chain(log: RawLog) -> bool:
 
 
 def fold(head: RegistryHead, log: RawLog) -> RegistryHead:
-    """Returns the head after ``log``. The preimage is that of HeadChain.sol; rv is taken as told, the caller compares it."""
+    """Returns the head after ``log``. The preimage is that of HeadChain.sol; the caller has to check the log's rv."""
     topic0, rv, topic2, topic3 = log.topics
     words = head.accumulator + bytes(8) + rv + topic0 + topic2 + topic3 + keccak(log.data)
     return RegistryHead(int.from_bytes(rv, "big"), bytes(keccak(words)[:24]))
@@ -90,13 +90,13 @@ def topic_of(name: str) -> bytes:
 @functools.cache
 def _topics() -> dict[bytes, tuple[str, bool]]:
     """Maps each topic to its event's name, and to whether the event is in the chain."""
-    result = {}
+    events = {}
     for item in artifacts.load("VeilRegistry").abi:
         if item["type"] == "event":
             inputs = item["inputs"]
             ours = bool(inputs) and inputs[0]["name"] == "rv"
-            result[event_abi_to_log_topic(cast(ABIEvent, item))] = (item["name"], ours)
-    return result
+            events[event_abi_to_log_topic(cast(ABIEvent, item))] = (item["name"], ours)
+    return events
 
 
 @functools.cache
@@ -126,6 +126,7 @@ def _number(log: RawLog, index: int) -> int:
 
 
 def _tail(log: RawLog, index: int) -> bytes:
+    """Returns the dynamic ``bytes`` value whose offset is in word ``index`` (ABI encoding)."""
     start = _number(log, index)
     size = int.from_bytes(log.data[start : start + 32], "big")
     value = log.data[start + 32 : start + 32 + size]
@@ -189,7 +190,7 @@ def _home_peers(log: RawLog) -> ChainEvent:
 
 
 def organisation_row(organisation: Address, values: Sequence[Any]) -> OrganisationRow:
-    """Returns the record in the contract's struct."""
+    """Converts the values of the contract's struct to an organisation's record."""
     name, key, joined, witness, seat, validator, offered = values
     return OrganisationRow(
         id=organisation,

@@ -1,7 +1,7 @@
 """Lets an endpoint on this machine say when it has a new block, so that the informer need not ask twenty times a second.
 
-What the endpoint says here only makes the informer poll; everything is read and checked as without it. An endpoint that takes no
-WebSocket at its URL is polled all the same. Source: ``eth_subscribe`` with ``newHeads``,
+What the endpoint says here only makes the informer poll; everything is read and checked as without it. An endpoint that accepts
+no WebSocket at its URL is simply polled. Source: ``eth_subscribe`` with ``newHeads``,
 https://geth.ethereum.org/docs/interacting-with-geth/rpc/pubsub
 """
 
@@ -64,6 +64,6 @@ async def _listen(session: aiohttp.ClientSession, url: str, pace: PollPace, back
         msgspec.json.decode(await socket.receive_str(), type=_Subscribed)
         with pace.announcements():
             while True:
-                said = msgspec.json.decode(await socket.receive_str(), type=_Notification)
-                pace.announce(int(said.params.result.number, 16))
+                notification = msgspec.json.decode(await socket.receive_str(), type=_Notification)
+                pace.announce(int(notification.params.result.number, 16))
                 backoff.worked()

@@ -1,4 +1,4 @@
-"""Delays a change that weakens a limit which protects nodes. Their operators are warned during that notice.
+"""Delays a change that weakens a limit which protects nodes. Their operators are warned during that delay, the *notice*.
 
 The registry accepts a change at once. The projection keeps the stricter limit in force, and the weaker one in a row that says
 when it is due. It takes effect with the first block of that time or later, before that block's events. So all nodes agree on the
@@ -54,7 +54,7 @@ def set_decision_limit(writer: Writer, namespace: NamespaceId, limit: int, now_s
 
 
 def set_role(writer: Writer, role: bytes, account: Address, now_s: int, *, held: bool) -> None:
-    """The account holds ASK_FREELY at once, as the registry says. Nodes honour it once its notice has ended."""
+    """Records a role. The account holds ASK_FREELY at once, as in the registry, but nodes honour it only after its notice."""
     writer.put_role(role, account, held=held)
     if role == _ASK_FREELY_ID:
         writer.end_notice(Announced.ASK_FREELY, account.encode())

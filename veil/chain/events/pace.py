@@ -1,13 +1,13 @@
-"""Decides when a reader looks for the next block: once when one is due, more often while something is expected.
+"""Decides when a reader polls for the next block: once when a block is due, and more often while a write is expected.
 
-Looking costs this node and the endpoint the same whether there is something or not, and providers sell looks. Most chains make a
-block every so many seconds, so that it is known when the next one can be seen: it is looked for a little earlier each time, until
-one look is too early. A caller that is about to write, has just written, or has heard that another node does, says so:
+A poll (a *look*) costs this node and the endpoint the same whether it finds a block or not, and providers charge for it. Most
+chains make a block every so many seconds, so the reader knows when the next one can be seen. It polls a little earlier each time,
+until one poll is too early. A caller that is about to write, has just written, or has heard that another node writes, calls
 :meth:`PollPace.expect`.
 
-A chain whose blocks come within SHORT_S, or when they like, is looked at with even pauses instead: short ones on this machine,
-where no provider counts looks. An endpoint that announces its blocks (:mod:`veil.chain.events.new_heads`) is looked at when it
-does, and seldom besides.
+A chain whose blocks come within SHORT_S, or irregularly, is polled with even pauses instead. They are short on this machine,
+where no provider counts polls. An endpoint that announces its blocks (:mod:`veil.chain.events.new_heads`) is polled when it does
+so, and seldom otherwise.
 """
 
 import asyncio
@@ -52,7 +52,7 @@ BLOCK_TIME_MAX_S = 12.0
 """A chain that is silent for longer than Ethereum's block time is polled as if it had that block time."""
 
 EXPECTED_S = 3.0
-"""For how long something is expected after it was said; for two blocks where that is longer."""
+"""How long a call of :meth:`PollPace.expect` lasts; two block times if that is longer."""
 
 GAPS_KEPT = 15
 """The median of so many gaps between blocks counts as the chain's block time."""
@@ -60,7 +60,7 @@ GAPS_KEPT = 15
 REGULAR_SHARE, REGULAR_SHARE_FAR = 0.9, 0.5
 """A chain has a rhythm if this share of its blocks come after the same time, to a second.
 
-Where looks cost nothing it is not believed in soon, since a block that comes out of turn would be seen late.
+A local chain needs the higher share: polls cost nothing there, and a block that comes out of turn would be seen late.
 """
 
 
@@ -79,7 +79,7 @@ class PollIntervals:
 class PollPace:
     """Times the polls of one chain.
 
-    ``poll_s``: the shortest pause. ``idle_s``: the shortest while nothing is expected; 0 leaves it to the chain.
+    ``poll_s`` is the shortest pause. ``idle_s`` is the shortest while nothing is expected; with 0 it follows from the chain.
     """
 
     def __init__(self, poll_s: float = POLL_S, idle_s: float = 0, *, far: bool = False, clock: Clock | None = None) -> None:
@@ -90,11 +90,11 @@ class PollPace:
         """How long the pause between polls is for a chain whose blocks are not waited for."""
         self._clock = clock or SystemClock()
         self._said = asyncio.Event()
-        self._until_s = float("-inf")
+        self._expecting_until_s = float("-inf")
         self._newest: tuple[int, int] | None = None
         self._gaps_s: deque[float] = deque(maxlen=GAPS_KEPT)
         self._delay_s: float | None = None
-        """How long after its timestamp, which is of another clock, a block can be seen; None while that is not known."""
+        """How long after its timestamp (by the chain's clock) a block can be seen; None while that is not known."""
         self._subscriptions = 0
         self._announced: int | None = None
         """The block that was announced last, until a poll has seen it."""
@@ -107,20 +107,20 @@ class PollPace:
         An endpoint that announces its blocks is waited for instead.
         """
         now = self._clock.monotonic_s()
-        if now >= self._until_s:
+        if now >= self._expecting_until_s:
             logger.debug("polling the chain more often: %s", reason)
-        self._until_s = now + max(EXPECTED_S, 2 * self._block_time_s)
+        self._expecting_until_s = now + max(EXPECTED_S, 2 * self._block_time_s)
         if not self._is_told:
             self._said.set()
 
     @property
     def wants_announcements(self) -> bool:
-        """True unless looks are counted: by a provider, or by an operator who has set their pause."""
+        """True unless polls are rationed: by a provider, or by an operator who has set their pause."""
         return not self._far and not self._idle_s
 
     @contextmanager
     def announcements(self) -> Iterator[None]:
-        """Within it the endpoint announces its blocks. One poll at either end finds what came in between."""
+        """Marks the time in which the endpoint announces its blocks. A poll at its start and end finds unannounced blocks."""
         self._subscriptions += 1
         self._said.set()
         try:
@@ -138,15 +138,15 @@ class PollPace:
 
     @property
     def _is_told(self) -> bool:
-        """True if there is no block to look for, as far as the endpoint has announced."""
+        """True if the endpoint announces its blocks, and a poll has seen the last one that it announced."""
         return bool(self._subscriptions) and self._announced is None
 
     @property
     def expecting(self) -> bool:
-        return self._clock.monotonic_s() < self._until_s
+        return self._clock.monotonic_s() < self._expecting_until_s
 
     def saw(self, number: int, timestamp_s: int) -> None:
-        """Notes the newest block, be it new or not."""
+        """Notes the newest block that a poll found, whether it is new or not."""
         now, before_s = self._clock.monotonic_s(), self.looked_s
         self.looked_s = now
         if self._announced is not None and number >= self._announced:
@@ -207,13 +207,13 @@ class PollPace:
 
     @property
     def _late_s(self) -> float | None:
-        """How long the next block could have been seen already; negative before that, None if that is not known."""
+        """How long the next block is overdue; negative before it is due, and None if that is not known."""
         if self._newest is None or self._delay_s is None or not (self.is_slow and self._is_regular):
             return None
         return self._clock.monotonic_s() - (self._newest[1] + self._block_time_s + self._delay_s)
 
     async def pause(self) -> None:
-        """Returns when it is time for the next look."""
+        """Returns when it is time for the next poll."""
         with suppress(TimeoutError):
             async with asyncio.timeout(self.pause_s):
                 await self._said.wait()

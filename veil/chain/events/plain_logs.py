@@ -43,9 +43,9 @@ class PlainLogs:
         while first <= last and requests_max > 0:
             requests_max -= 1
             start = max(first, last - self._blocks + 1)
-            found = await self._range(start, last)
-            if found is not None:
-                for log in reversed(found):
+            range_logs = await self._range(start, last)
+            if range_logs is not None:
+                for log in reversed(range_logs):
                     yield log
                 last = start - 1
 

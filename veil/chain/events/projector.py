@@ -1,10 +1,10 @@
 """Turns the registry's events into the rows of the projection, a node's own copy of the registry's state.
 
-What peers say about themselves in the registry is checked here, once, on the way in: the EVM cannot verify Ed25519, so that
-every reader must. A wrong proof or a wrong description is left out and logged, the rest of the block counts.
+What peers say about themselves in the registry is checked here, once, on the way in: the EVM cannot verify Ed25519, so every
+reader must. A wrong proof or a wrong description is left out and logged, the rest of the block counts.
 
-Reading and writing go in step but apart: while blocks are there without waiting, they are written in one transaction of at
-most BATCH_MAX changes; a single new block is written at once.
+Reading and writing are separate tasks. Blocks that are available without waiting are written in one transaction of at most
+BATCH_MAX changes; a single new block is written at once.
 """
 
 import asyncio
@@ -66,7 +66,7 @@ from veil.wire.released.node_info import NodeInfoV3
 from veil.wire.signed import Signed, open_signed
 
 BATCH_MAX = 1024
-"""The most changes in one transaction: bounds memory, and how long other tasks wait during a cold sync."""
+"""How many changes one transaction has at most. That bounds memory, and how long other tasks wait during a cold sync."""
 
 Change = BlockEvents | Rollback | Finalized
 
@@ -74,9 +74,9 @@ logger = logging.getLogger(__name__)
 
 
 async def follow(chain: Chain, projection: Projection, hear: Callable[[BlockEvents], None] = lambda block: None) -> None:
-    """Keep ``projection`` up to date from its cursor on. Ends only by being cancelled or with an error.
+    """Keeps ``projection`` up to date from its cursor on. Ends only by being cancelled or with an error.
 
-    ``hear`` is given each block with events once it is written; it raises nothing.
+    ``hear`` gets each block's events once they are written; it must not raise.
 
     Raises HeadMismatch (events and the registry's head disagree), TooDeep (a reorg), StorageUnavailable (start again: nothing of
     the failed batch was kept).
@@ -97,7 +97,7 @@ async def follow(chain: Chain, projection: Projection, hear: Callable[[BlockEven
 
 
 async def _batches(stream: AsyncIterator[Change]) -> AsyncIterator[list[Change]]:
-    """What ``stream`` gives, put together for as long as it need not wait. Raises what it raises."""
+    """Yields the changes of ``stream`` in batches of those that are available without waiting. Raises what ``stream`` raises."""
     ready: deque[Change] = deque()
     filled, drained = asyncio.Event(), asyncio.Event()
 
@@ -132,7 +132,7 @@ async def _batches(stream: AsyncIterator[Change]) -> AsyncIterator[list[Change]]
 
 
 def apply(change: Change, writer: Writer, cluster: ClusterId) -> None:
-    """Write one change of the chain."""
+    """Writes one change of the chain into the projection."""
     match change:
         case BlockEvents(block=block, events=events, head=head):
             writer.begin_block(block.number, block.timestamp_s)
@@ -149,7 +149,7 @@ def apply(change: Change, writer: Writer, cluster: ClusterId) -> None:
             )
             writer.end_block(row)
         case Rollback(to_block=to_block):
-            from veil.monitoring import metrics  # whoever reads a registry once is not measured, and starts faster without it
+            from veil.monitoring import metrics  # a program that reads a registry once needs no metrics, and starts faster
 
             metrics.REORGS.inc()
             writer.rollback(to_block)
@@ -216,32 +216,35 @@ def _apply_organisation(event: OrganisationChanged | OrganisationRecorded | Coun
 
 
 def _apply_ownership(event: NamespaceOwnerChanged | HomePeersChanged | AccessChanged | RightsEnded, writer: Writer) -> None:
-    """A new owner has agreed once it has made a call itself: the hand-over, or one that only owners may make."""
+    """Applies a change of a namespace's owner, home nodes or rights.
+
+    A new owner counts as having agreed once it has made a call itself: the hand-over, or a call that only owners may make.
+    """
     namespace = namespace_of(event.object_id) if isinstance(event, NamespaceOwnerChanged) else event.namespace
-    space = writer.object(KINDS["Namespace"], namespace_object_id(namespace))
+    namespace_object = writer.object(KINDS["Namespace"], namespace_object_id(namespace))
     before = row = writer.namespace(namespace)
     match event:
         case NamespaceOwnerChanged(owner=owner, role=role):
             if role:
                 writer.put_owner_role(owner, role)
-            if space is not None and space.owner != owner:
-                writer.put_object(replace(space, owner=owner))
+            if namespace_object is not None and namespace_object.owner != owner:
+                writer.put_object(replace(namespace_object, owner=owner))
                 row = replace(row, awaits_owner=True)
         case HomePeersChanged(peers=peers):
             row = replace(row, homes=peers, awaits_owner=row.awaits_owner and not peers)  # a hand-over empties the list
-        case AccessChanged() if space is not None:
-            writer.put_rights(namespace, space.owner, event.account, event.rights)
+        case AccessChanged() if namespace_object is not None:
+            writer.put_rights(namespace, namespace_object.owner, event.account, event.rights)
             row = replace(row, awaits_owner=False)
         case RightsEnded(by=by):
             writer.end_rights(namespace)
-            if space is not None and writer.owns(space.owner, by):
+            if namespace_object is not None and writer.owns(namespace_object.owner, by):
                 row = replace(row, awaits_owner=False)
     if row != before:
         writer.put_namespace(row)
 
 
 def _retire(event: EpochActivated | EpochRetired, writer: Writer) -> None:
-    """The epoch itself, or those before the one that takes over."""
+    """Retires the epoch of an EpochRetired, or all epochs before that of an EpochActivated."""
     for row in writer.epochs():
         ends = row.epoch < event.epoch if isinstance(event, EpochActivated) else row.epoch == event.epoch
         if ends and row.active:
@@ -249,7 +252,9 @@ def _retire(event: EpochActivated | EpochRetired, writer: Writer) -> None:
 
 
 def _apply_object(event: ObjectApplied, block: Block, writer: Writer) -> None:
-    """An object that waits to be deleted keeps the envelope it had. One that is only scaled keeps its template generation."""
+    """Writes an object's row. One that waits to be deleted keeps its envelope; one that is only scaled keeps its template
+    generation.
+    """
     before = writer.object(event.kind, event.object_id)
     envelope = before.envelope if event.deleting and before and not event.envelope else event.envelope
     kept = before if before is not None and same_template(before.envelope, envelope) else None
@@ -273,7 +278,7 @@ NodeEvent = NodeRegistered | NodeInfoPublished | NodeStatusChanged | NodeMarkedD
 
 
 def _node_after(event: NodeEvent, before: NodeRow | None, cluster: ClusterId, block: int, *, extensible: bool) -> NodeRow | None:
-    """The node's row after ``event``; None when nothing is to be written."""
+    """Returns the node's row after ``event``, or None if nothing is to be written."""
     if isinstance(event, NodeRegistered):
         return _registered(event, before, cluster, block)
     if before is None:
@@ -285,12 +290,12 @@ def _node_after(event: NodeEvent, before: NodeRow | None, cluster: ClusterId, bl
             return replace(before, info=info) if info else None
         case NodeStatusChanged(status=status):
             if status is NodeStatus.GONE:
-                before = replace(before, former=_former(before, block))
+                before = replace(before, former=_former_operators(before, block))
                 return replace(before, status=status.value, down_incarnation=None, vouched=Digest(b""), vouched_by=Address(""))
             return replace(before, status=status.value)
         case NodeLabelsChanged(labels=labels, by=by):
             if by == before.operator != before.vouched_by and before.vouched:
-                return before  # an operator's own word does not take the place of an administrator's
+                return before  # an operator's labels do not replace an administrator's
             return replace(before, vouched=labels if any(labels) else Digest(b""), vouched_by=by)
         case NodeMarkedDown(incarnation=incarnation):
             return replace(before, down_incarnation=incarnation)
@@ -299,8 +304,8 @@ def _node_after(event: NodeEvent, before: NodeRow | None, cluster: ClusterId, bl
 
 
 def _registered(event: NodeRegistered, before: NodeRow | None, cluster: ClusterId, block: int) -> NodeRow:
-    """A new registration, or the proof of one that is there: only a proof for its own operator counts."""
-    proven = _is_proof(event, cluster)
+    """Returns the row for a new registration, or adds the proof to an existing one. Only a proof for its own operator counts."""
+    proven = _has_valid_proof(event, cluster)
     if before is None or before.status == NodeStatus.GONE or before.operator != event.operator:
         return NodeRow(
             peer=event.peer,
@@ -308,19 +313,22 @@ def _registered(event: NodeRegistered, before: NodeRow | None, cluster: ClusterI
             status=NodeStatus.PENDING.value,
             proven=proven,
             registered_rv=event.rv,
-            former=_former(before, block) if before else (),
+            former=_former_operators(before, block) if before else (),
         )
     return replace(before, proven=before.proven or proven)
 
 
-def _former(row: NodeRow, block: int) -> tuple[tuple[Address, int], ...]:
-    """With the present operator, whose last block this is, unless it never was a member and so has appended nothing."""
+def _former_operators(row: NodeRow, block: int) -> tuple[tuple[Address, int], ...]:
+    """Returns the node's former operators, followed by the present one with ``block`` as its last block.
+
+    The present one is left out if it never was a member, and so has appended nothing.
+    """
     if row.status in (NodeStatus.PENDING, NodeStatus.GONE):
         return row.former
     return (*row.former, (row.operator, block))
 
 
-def _is_proof(event: NodeRegistered, cluster: ClusterId) -> bool:
+def _has_valid_proof(event: NodeRegistered, cluster: ClusterId) -> bool:
     if not event.proof:
         return False
     try:
@@ -332,7 +340,10 @@ def _is_proof(event: NodeRegistered, cluster: ClusterId) -> bool:
 
 
 def _checked_info(data: bytes, peer: PeerId, before: NodeRow, cluster: ClusterId, *, extensible: bool) -> NodeInfo | None:
-    """Returns the info if it counts. A form that some members cannot read counts for none: all must find the same candidates."""
+    """Returns the info if it is valid.
+
+    A format that some members cannot read is invalid for all, because all must find the same candidates.
+    """
     try:
         info = open_signed(signed := decode(data, Signed), cluster, NodeInfo, by=peer)
         if not extensible:

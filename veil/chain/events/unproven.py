@@ -1,8 +1,8 @@
-"""Keeps logs over a restart that were read and cannot be proven yet.
+"""Keeps logs that were read but cannot be proven yet, so that they survive a restart.
 
-Most endpoints have the states of the newest blocks only. A first sync from such a one is proven as a whole, at its end: until
-then nothing is given out. What was read of it is in this file meanwhile, so that a restart goes on with it. It is proven as
-everything else is: a file that is old, cut off or wrong costs time and nothing else.
+Most endpoints have the states of the newest blocks only. A first sync from such an endpoint is proven as a whole, at its end, and
+nothing is yielded until then. Meanwhile this file holds what was read, so that a restart continues from there. Its logs are
+proven like all others, so an old, truncated or wrong file costs only time.
 """
 
 import contextlib
@@ -42,22 +42,22 @@ class Unproven:
         self._path = path
         self._registry = registry
         self._written: int | None = None
-        """How many logs this reader has put into the file; None: it begins the file anew."""
+        """How many logs this reader has put into the file; None if the next write starts the file from scratch."""
 
     def recall(self, tip: int, head: RegistryHead) -> tuple[list[RawLog], int]:
-        """Returns what was kept of the logs after block ``tip``, and the block up to which that goes."""
-        found: list[RawLog] = []
+        """Returns the stored logs after block ``tip``, and the last block that they cover."""
+        stored: list[RawLog] = []
         last = tip
         try:
             lines = self._path.read_bytes().splitlines() if self._path and self._path.exists() else []
             if lines and msgspec.json.decode(lines[0], type=_Begin) == self._begin(tip, head):
                 for line in lines[1:]:
                     part = msgspec.json.decode(line, type=_Part)
-                    found += part.logs
+                    stored += part.logs
                     last = part.last
         except (OSError, msgspec.DecodeError) as error:
             logger.info("%s is read up to block %d: %s", self._path, last, error)
-        return found, last
+        return stored, last
 
     def keep(self, tip: int, head: RegistryHead, logs: Sequence[RawLog], last: int) -> None:
         """Stores ``logs``, which are all that were read after block ``tip``, up to block ``last``."""

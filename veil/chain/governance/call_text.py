@@ -41,26 +41,27 @@ _ROLES = {role_id(name): name for name in (*ROLES, *timelock.ROLES)}
 
 def effect(data: bytes) -> str:
     """Returns what a call of the registry, or of the timelock itself, changes: a sentence, or else :func:`described`."""
-    name, said = _decoded(data)
+    name, arguments = _decode_call(data)
     if name not in _EFFECTS:
         return described(data)
-    sentence = _EFFECTS[name].format(**said)
-    return f"{sentence}; then {said['data']}" if name == "upgradeToAndCall" and said["data"] != "0x" else sentence
+    sentence = _EFFECTS[name].format(**arguments)
+    return f"{sentence}; then {arguments['data']}" if name == "upgradeToAndCall" and arguments["data"] != "0x" else sentence
 
 
 def described(data: bytes) -> str:
-    """Returns a call in words: ``approveNode(peerID: 12D3KooW…)``; one that a timelock is to make, with what it is."""
-    name, said = _decoded(data)
+    """Returns a call in words: ``approveNode(peerID: 12D3KooW…)``. A call inside it, as for a timelock, is described too."""
+    name, arguments = _decode_call(data)
     if not data:
         return "no data"
     if not name:
         return f"0x{data[:4].hex()} with {max(len(data) - 4, 0)} bytes"
-    return f"{name}({', '.join(f'{argument}: {text}' for argument, text in said.items())})"
+    return f"{name}({', '.join(f'{argument}: {text}' for argument, text in arguments.items())})"
 
 
-def _decoded(data: bytes) -> tuple[str, dict[str, str]]:
-    """Returns the function and its arguments; the name is empty for a foreign call or for no call: any account can write such
-    bytes.
+def _decode_call(data: bytes) -> tuple[str, dict[str, str]]:
+    """Returns the function's name, and its arguments as text.
+
+    The name is empty for an unknown or malformed call: any account can write such bytes.
     """
     name, inputs = _functions().get(data[:4], ("", []))
     try:
@@ -71,17 +72,17 @@ def _decoded(data: bytes) -> tuple[str, dict[str, str]]:
 
 
 def written_call(text: str) -> bytes:
-    """Returns the calldata of ``function(value, …)`` of this release's registry; or 0x and the data itself. Raises ValueError."""
+    """Returns the calldata for ``text``: ``function(value, …)`` of this release's registry, or 0x and data. Raises ValueError."""
     if re.fullmatch(r"0x([0-9a-fA-F]{2}){4,}", text):
         return bytes.fromhex(text[2:])
     call = re.fullmatch(r"(\w+)\((.*)\)", text.strip())
     if call is None:
         raise ValueError("write a call as function(value, …), or its data as 0x…")
-    given = [value.strip() for value in call[2].split(",")] if call[2].strip() else []
-    types = next((types for name, types in _signatures() if name == call[1] and len(types) == len(given)), None)
+    value_texts = [value.strip() for value in call[2].split(",")] if call[2].strip() else []
+    types = next((types for name, types in _signatures() if name == call[1] and len(types) == len(value_texts)), None)
     if types is None:
-        raise ValueError(f"this release's registry has no function {call[1]} of {len(given)} values")
-    values = [_value(value, kind) for value, kind in zip(given, types, strict=True)]
+        raise ValueError(f"this release's registry has no function {call[1]} of {len(value_texts)} values")
+    values = [_value(value, kind) for value, kind in zip(value_texts, types, strict=True)]
     return calldata(call[1], *values)
 
 
@@ -100,23 +101,23 @@ def _value(text: str, kind: str) -> Any:
 
 
 def _said(value: Any, part: dict[str, Any]) -> str:
-    """Returns a value as people know it. ``part`` is its place in the ABI."""
+    """Returns a value in the form that people know. ``part`` is its entry in the ABI."""
     if isinstance(value, tuple | list):
         if part["type"].endswith("]"):
-            one = {**part, "type": part["type"].rpartition("[")[0]}
-            return "[" + ", ".join(_said(inner, one) for inner in value) + "]"
-        named = zip(value, part["components"], strict=True)
-        return "(" + ", ".join(f"{one['name']}: {_said(inner, one)}" for inner, one in named) + ")"
+            element = {**part, "type": part["type"].rpartition("[")[0]}
+            return "[" + ", ".join(_said(inner, element) for inner in value) + "]"
+        fields = zip(value, part["components"], strict=True)
+        return "(" + ", ".join(f"{component['name']}: {_said(inner, component)}" for inner, component in fields) + ")"
     if part.get("internalType") == "enum NodeStatus":
         return str(NODE_STATUSES[value])
     if part["type"] == "address":
         return to_checksum_address(value)
     if isinstance(value, bytes):
-        return _said_bytes(value, part["name"])
+        return _bytes_text(value, part["name"])
     return str(value)
 
 
-def _said_bytes(value: bytes, name: str) -> str:
+def _bytes_text(value: bytes, name: str) -> str:
     if name.lower() in ("peerid", "peers", "accused"):
         return peer_id_text(PeerId(value))
     if name == "name" and name_in(value):
@@ -136,10 +137,10 @@ def _signatures() -> list[tuple[str, list[str]]]:
 @functools.cache
 def _functions() -> dict[bytes, tuple[str, list[dict[str, Any]]]]:
     """Maps each selector to name and inputs, for the registry and the contracts that govern it."""
-    found = {}
+    by_selector = {}
     contracts = ("VeilCouncil", "VeilChannel", "VeilVotes", "VeilGovernor", "TimelockController", "VeilRegistry")
     for item in (item for contract in contracts for item in artifacts.load(contract).abi):
         if item["type"] == "function":
             types = ",".join(collapse_if_tuple(part) for part in item["inputs"])
-            found[bytes(keccak(f"{item['name']}({types})".encode())[:4])] = (item["name"], item["inputs"])
-    return found
+            by_selector[bytes(keccak(f"{item['name']}({types})".encode())[:4])] = (item["name"], item["inputs"])
+    return by_selector

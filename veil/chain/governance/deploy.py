@@ -25,10 +25,10 @@ BLOCK_GAS_MIN = 5_500_000
 """How much gas a block must have room for: a little more than the largest transaction of a deployment takes."""
 
 _NEEDED_OPERATIONS = "0x46475000"
-"""This code runs the youngest operations that the contracts need, of the Istanbul fork: chainid, selfbalance, pop, stop."""
+"""This code runs the newest opcodes that the contracts need, those of the Istanbul fork: chainid, selfbalance, pop, stop."""
 
 VOTERS_MAX = 50
-"""How many voters a new Governor has at most: more do not fit into BLOCK_GAS_MIN. Others get their vote by a vote."""
+"""How many voters a new Governor has at most: more do not fit into BLOCK_GAS_MIN. Further voters are admitted by a vote."""
 
 CODE = ("VeilRegistryOrganisations", "VeilRegistryStakes", "VeilRegistryExtension", "VeilRegistry")
 """The implementation's contracts are deployed in this order. Each passes the calls that it lacks to the one before it."""
@@ -92,8 +92,9 @@ async def deploy_governed(
 ) -> Deployment:
     """Deploys a registry whose upgrades and roles only a timelock can change.
 
-    ``signer`` pays, and keeps nothing. ``finality``: what the cluster's policy has all nodes wait for, None: what each says.
-    ``channel``: what makes the contract of a registry's state channel (:func:`veil.channel.contract.channel_creation`).
+    ``signer`` pays, and keeps no role. ``finality`` is the level that the cluster's policy makes all nodes wait for; with None,
+    each node follows its own setting. ``channel`` returns the creation code of the contract for the registry's state channel
+    (:func:`veil.channel.contract.channel_creation`).
     """
     admin, voters, delay_s = governance.admin, governance.voters, governance.delay_s
     async with sending(rpc, signer) as sender:
@@ -102,9 +103,9 @@ async def deploy_governed(
         timelock = await deploy_contract(sender, creation)
         registry, block = await _deploy_proxy(sender, code, signer.address)
         contract = Contract(sender.endpoints, registry)
-        beside = await _deploy_beside(sender, contract, channel(registry)) if channel is not None else None
-        named = bytes.fromhex(beside[2:]) if beside is not None else b""
-        policy = changed(NEW_CLUSTER, {"finality": finality or "", "channel": named})
+        channel_address = await _deploy_as_arbiter(sender, contract, channel(registry)) if channel is not None else None
+        channel_bytes = bytes.fromhex(channel_address[2:]) if channel_address is not None else b""
+        policy = changed(NEW_CLUSTER, {"finality": finality or "", "channel": channel_bytes})
         await sender.send(registry, contract.encode("setClusterPolicy", write_policy(policy)))
         others = [("ARBITER", governance.arbiter or admin), ("GUARDIAN", governance.guardian), (ADMIN, timelock)]
         grants = [*((role, admin) for role in DAILY_ROLES), *others]
@@ -115,14 +116,14 @@ async def deploy_governed(
             if account != signer.address:
                 await sender.send(registry, contract.encode("renounceRole", role_id(role), signer.address))
         governor = await _deploy_governor(sender, signer.address, timelock, voters) if voters else None
-        return Deployment(registry, block, code, timelock, governor, beside)
+        return Deployment(registry, block, code, timelock, governor, channel_address)
 
 
-async def _deploy_beside(sender: Sender, registry: Contract, creation: bytes) -> Address:
-    """Deploys a contract that takes stakes by itself."""
-    made = await deploy_contract(sender, creation)
-    await sender.send(registry.address, registry.encode("grantRole", role_id("ARBITER"), made))
-    return made
+async def _deploy_as_arbiter(sender: Sender, registry: Contract, creation: bytes) -> Address:
+    """Deploys a contract and gives it the role ARBITER, so that it can slash stakes by itself."""
+    address = await deploy_contract(sender, creation)
+    await sender.send(registry.address, registry.encode("grantRole", role_id("ARBITER"), address))
+    return address
 
 
 async def _deploy_governor(sender: Sender, payer: Address, timelock: Address, voters: Sequence[Address]) -> Address:
@@ -148,7 +149,7 @@ async def sending(rpc: Sequence[str], signer: Signer) -> AsyncIterator[Sender]:
 
 
 async def check_chain(endpoints: Endpoints) -> None:
-    """Checks that the chain can take and run the contracts. Raises ConfigInvalid with what it lacks."""
+    """Checks that the contracts can be deployed and run on the chain. Raises ConfigInvalid with what the chain lacks."""
 
     async def read(rpc: Rpc) -> tuple[int, bool]:
         newest, any_code, needed = await rpc.batch(
@@ -160,8 +161,8 @@ async def check_chain(endpoints: Endpoints) -> None:
         )
         return int(newest.value(dict[str, Any])["gasLimit"], 16), _runs(needed) or not _runs(any_code)
 
-    block_gas, is_young_enough = await reach(endpoints, read)
-    if not is_young_enough:
+    block_gas, is_new_enough = await reach(endpoints, read)
+    if not is_new_enough:
         raise ConfigInvalid(
             "this chain's virtual machine is older than Ethereum's Istanbul fork (2019), which the contracts need",
             hint="set istanbulBlock, or a later fork's, in the chain's genesis file",
@@ -194,11 +195,11 @@ async def deploy_code(sender: Sender) -> Address:
 
 async def deploy_contract(sender: Sender, creation: bytes) -> Address:
     """Deploys one contract, and returns its address."""
-    return _created(await sender.send(None, creation))[0]
+    return _address_and_block(await sender.send(None, creation))[0]
 
 
 async def _deploy_proxy(sender: Sender, code: Address, admin: Address) -> tuple[Address, int]:
-    return _created(await sender.send(None, proxy_creation(code, admin)))
+    return _address_and_block(await sender.send(None, proxy_creation(code, admin)))
 
 
 def proxy_creation(code: Address, admin: Address) -> bytes:
@@ -209,7 +210,7 @@ def proxy_creation(code: Address, admin: Address) -> bytes:
 def timelock_creation(
     delay_s: int, proposers: Sequence[Address], admin: Address = NOWHERE, *, executors: Sequence[Address] = ()
 ) -> bytes:
-    """Returns the creation code of a timelock that administers itself, beside ``admin`` until that account renounces."""
+    """Returns the creation code of a timelock that administers itself. ``admin`` does so too, until it renounces that role."""
     return code_creation("TimelockController", delay_s, proposers, executors or proposers, admin)
 
 
@@ -223,7 +224,7 @@ def governor_creation(votes: Address, timelock: Address) -> bytes:
     return code_creation("VeilGovernor", votes, timelock)
 
 
-def _created(receipt: SentReceipt) -> tuple[Address, int]:
+def _address_and_block(receipt: SentReceipt) -> tuple[Address, int]:
     if receipt.contract is None:
         raise ChainUnavailable("the receipt of a deployment names no contract", hint="ask another RPC endpoint")
     return receipt.contract, receipt.block

@@ -12,21 +12,23 @@ DisputeEvent = DisputeOpened | EvidenceAdded | DisputeClosed
 
 
 async def read_disputes(chain: Chain, *, timeout_s: float = READ_TIMEOUT_S) -> dict[Digest, DisputeStatus]:
-    """Returns the disputes by id, oldest first, from the events up to the present head: an endpoint can hide none and close none.
+    """Returns each dispute's status by its id, oldest first.
+
+    The events are checked up to the present head, so an endpoint can neither hide a dispute nor close one.
 
     Raises ChainUnavailable, HeadMismatch, DeadlineExceeded.
     """
-    found: dict[Digest, DisputeStatus] = {}
+    statuses: dict[Digest, DisputeStatus] = {}
     for event in await _events(chain, timeout_s):
         if isinstance(event, DisputeOpened):
-            found[event.dispute] = DisputeStatus.OPEN
+            statuses[event.dispute] = DisputeStatus.OPEN
         elif isinstance(event, DisputeClosed):
-            found[event.dispute] = event.status
-    return found
+            statuses[event.dispute] = event.status
+    return statuses
 
 
 async def read_evidence(chain: Chain, dispute: Digest) -> list[DisputeOpened | EvidenceAdded]:
-    """Returns the events with evidence for ``dispute``, oldest first, also from times that it was rejected or lapsed.
+    """Returns the events with evidence for ``dispute``, oldest first, including those from before it was rejected or lapsed.
 
     Raises as :func:`read_disputes` does.
     """

@@ -32,7 +32,7 @@ _VOTES_CHANGED = keccak(b"DelegateVotesChanged(address,uint256,uint256)")
 
 @dataclass(frozen=True, slots=True)
 class Proposal:
-    """Says what one organisation wants the timelock to do, and why. Votes are taken until ``ends_at_s``."""
+    """Says what one organisation wants the timelock to do, and why. Voting ends at ``ends_at_s``."""
 
     proposer: Address
     calls: tuple[ContractCall, ...]
@@ -58,11 +58,11 @@ def reason_of(proposer: Address, words: str) -> str:
 
 
 def id_of(calls: Sequence[ContractCall], reason: bytes) -> bytes:
-    """Returns the name under which a Governor knows a proposal. ``reason``: its hash."""
-    return bytes(keccak(abi_encode(["address[]", "uint256[]", "bytes[]", "bytes32"], [*_lists(calls), reason])))
+    """Returns the id under which a Governor knows a proposal. ``reason`` is the hash of the proposal's reason."""
+    return bytes(keccak(abi_encode(["address[]", "uint256[]", "bytes[]", "bytes32"], [*_call_columns(calls), reason])))
 
 
-def _lists(calls: Sequence[ContractCall]) -> tuple[list[Address], list[int], list[bytes]]:
+def _call_columns(calls: Sequence[ContractCall]) -> tuple[list[Address], list[int], list[bytes]]:
     return [call.to for call in calls], [call.value_wei for call in calls], [call.data for call in calls]
 
 
@@ -79,24 +79,26 @@ class Governor:
         return Contract(self._endpoints, Address(await self._contract.read("token")), "VeilVotes")
 
     async def voters(self, near_block: int) -> list[Address]:
-        """Returns the accounts that have a vote. ``near_block``: no later than the Governor's own."""
-        found: dict[Address, bool] = {}
+        """Returns the accounts that have a vote. ``near_block`` must be no later than the block that deployed the Governor."""
+        has_vote: dict[Address, bool] = {}
         for event in await _events(self._endpoints, (await self.votes()).address, near_block):
             if event.topics[0] == _VOTES_CHANGED:
-                found[Address(to_checksum_address(event.topics[1][12:]))] = int.from_bytes(event.data[32:], "big") > 0
-        return sorted(account for account, has_one in found.items() if has_one)
+                has_vote[Address(to_checksum_address(event.topics[1][12:]))] = int.from_bytes(event.data[32:], "big") > 0
+        return sorted(account for account, is_voter in has_vote.items() if is_voter)
 
     async def proposals(self, near_block: int) -> list[Proposal]:
         """Returns all proposals that any endpoint shows, the oldest first. Raises ChainUnavailable, Untrusted."""
-        answers = await told_by_all(self._endpoints, lambda url: self._told_by(url, near_block))
-        return sorted({one.id: one for answer in answers for one in answer}.values(), key=lambda one: one.ends_at_s)
+        answers = await told_by_all(self._endpoints, lambda url: self._proposals_from(url, near_block))
+        return sorted(
+            {proposal.id: proposal for answer in answers for proposal in answer}.values(), key=lambda proposal: proposal.ends_at_s
+        )
 
-    async def _told_by(self, url: str, near_block: int) -> list[Proposal]:
-        alone = Endpoints([url], registry=self.address)
+    async def _proposals_from(self, url: str, near_block: int) -> list[Proposal]:
+        endpoint = Endpoints([url], registry=self.address)
         try:
-            events = await _events(alone, self.address, near_block)
+            events = await _events(endpoint, self.address, near_block)
         finally:
-            await alone.close()
+            await endpoint.close()
         return [_proposal(event.data) for event in events if event.topics[0] == _PROPOSED]
 
     async def exists(self, proposal: bytes) -> bool:
@@ -122,29 +124,29 @@ class Governor:
         return bool(await self._contract.read("hasVoted", _number(proposal), account))
 
     async def could_vote(self, proposal: bytes, account: Address) -> bool:
-        """True if ``account`` had a vote when that was proposed."""
+        """True if ``account`` had a vote when the proposal was made."""
         since = await self._contract.read("proposalSnapshot", _number(proposal))
         return bool(await self._contract.read("getVotes", account, since))
 
     def propose(self, calls: Sequence[ContractCall], reason: str) -> bytes:
         """Returns the calldata that proposes ``calls``."""
-        return self._contract.encode("propose", *_lists(calls), reason)
+        return self._contract.encode("propose", *_call_columns(calls), reason)
 
     def vote(self, proposal: bytes, choice: str) -> bytes:
         """Returns the calldata of one vote."""
         return self._contract.encode("castVote", _number(proposal), CHOICES.index(choice))
 
     def schedule(self, proposal: Proposal) -> bytes:
-        """Returns the calldata that gives what was accepted to the timelock."""
-        return self._contract.encode("queue", *_lists(proposal.calls), keccak(proposal.reason.encode()))
+        """Returns the calldata that hands an accepted proposal to the timelock."""
+        return self._contract.encode("queue", *_call_columns(proposal.calls), keccak(proposal.reason.encode()))
 
     def execute(self, operation: Operation) -> bytes:
         """Returns the calldata that executes ``operation`` after the timelock's delay."""
-        return self._contract.encode("execute", *_lists(operation.calls), self._mixed(operation.salt))
+        return self._contract.encode("execute", *_call_columns(operation.calls), self._xor_with_address(operation.salt))
 
     def operation(self, proposal: Proposal, timelock: Address) -> Operation:
         """Returns the operation that the timelock knows the proposal as, without the time when it is ready."""
-        salt = self._mixed(keccak(proposal.reason.encode()))
+        salt = self._xor_with_address(keccak(proposal.reason.encode()))
         return Operation(operation_id(proposal.calls, NONE, salt, is_batch=True), timelock, 0, proposal.calls, NONE, salt)
 
     async def decided(self, operation: Operation) -> bool:
@@ -152,17 +154,17 @@ class Governor:
         return await self.exists(self.proposal_of(operation))
 
     def proposal_of(self, operation: Operation) -> bytes:
-        """Returns the name of the proposal that ``operation`` comes from, if it comes from this Governor."""
-        return id_of(operation.calls, self._mixed(operation.salt))
+        """Returns the id of the proposal that ``operation`` comes from, if it comes from this Governor."""
+        return id_of(operation.calls, self._xor_with_address(operation.salt))
 
     async def has_expired(self, operation: Operation) -> bool:
-        """True if ``operation`` comes from this Governor, which will not execute it."""
+        """True if ``operation`` comes from a proposal of this Governor that has expired, so that it cannot be executed."""
         return await self.decided(operation) and await self.state(self.proposal_of(operation)) == "Expired"
 
-    def _mixed(self, word: bytes) -> bytes:
-        """Returns a reason's hash as the timelock's salt, and back."""
+    def _xor_with_address(self, word: bytes) -> bytes:
+        """Converts a reason's hash to the timelock's salt, or back: it XORs the word with the Governor's address."""
         own = bytes.fromhex(self.address[2:]).ljust(32, b"\0")
-        return bytes(one ^ other for one, other in zip(word, own, strict=True))
+        return bytes(byte ^ own_byte for byte, own_byte in zip(word, own, strict=True))
 
 
 async def governor_among(endpoints: Endpoints, timelock: Address, proposers: Iterable[Address]) -> Governor | None:
@@ -170,7 +172,7 @@ async def governor_among(endpoints: Endpoints, timelock: Address, proposers: Ite
     for account in sorted(proposers):
         try:
             answer = await try_call(endpoints, account, calldata("timelock", artifact="VeilGovernor"))
-        except Refused:  # another contract, that has no such function
+        except Refused:  # another contract, which has no such function
             continue
         if answer[-20:].hex() == timelock[2:].lower() and await Timelock(endpoints, timelock).may("PROPOSER_ROLE", account):
             return Governor(endpoints, account)
@@ -180,22 +182,22 @@ async def governor_among(endpoints: Endpoints, timelock: Address, proposers: Ite
 def _proposal(data: bytes) -> Proposal:
     types = ["uint256", "address", "address[]", "uint256[]", "string[]", "bytes[]", "uint256", "uint256", "string"]
     try:
-        name, proposer, targets, values, _, calls, _, ends_at_s, reason = abi_decode(types, data)
-        made = (
+        proposal_id, proposer, targets, values, _, calls, _, ends_at_s, reason = abi_decode(types, data)
+        contract_calls = (
             ContractCall(Address(to_checksum_address(to)), call, value)
             for to, value, call in zip(targets, values, calls, strict=True)
         )
-        found = Proposal(Address(to_checksum_address(proposer)), tuple(made), reason, ends_at_s)
+        proposal = Proposal(Address(to_checksum_address(proposer)), tuple(contract_calls), reason, ends_at_s)
     except (DecodingError, ValueError, OverflowError) as error:
         raise Untrusted(
             f"an endpoint returned a malformed event of the Governor: {error}", hint="ask another endpoint"
         ) from error
-    if _number(found.id) != name:
+    if _number(proposal.id) != proposal_id:
         raise Untrusted(
-            f"an endpoint gave a false description of the proposal {name:064x}",
+            f"an endpoint gave a false description of the proposal {proposal_id:064x}",
             hint="ask another endpoint, and do not trust this one",
         )
-    return found
+    return proposal
 
 
 def _number(proposal: bytes) -> int:

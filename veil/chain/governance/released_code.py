@@ -1,6 +1,6 @@
 """Checks that the code on a chain is this release's, byte for byte, so that no member has to trust its deployer.
 
-The chain runs a constructor without keeping what it makes, and the result is compared with what is there.
+The chain runs a constructor without keeping the code that it returns, and that code is compared with the deployed code.
 """
 
 from contextlib import suppress
@@ -19,7 +19,7 @@ CHANNEL_DOMAIN = "Veil channel"
 """The state channel's contract accepts signatures under this name."""
 
 ANYBODY = Address("0x" + "11" * 20)
-"""This account goes to constructors that take one and keep it elsewhere than in the code."""
+"""Constructors that need an account, but do not write it into the code, get this one."""
 
 
 EARLIER = {
@@ -33,16 +33,18 @@ EARLIER = {
 
 async def fingerprint(endpoints: Endpoints, code: Address, extension: Address) -> str:
     """Returns the hash of an implementation and its extensions, without the addresses that are written into the code."""
-    found = await code_at(endpoints, code)
+    own_code = await code_at(endpoints, code)
     for address, mark in ((code, b"\xaa"), (extension, b"\xbb")):
-        found = found.replace(bytes.fromhex(address[2:]), mark * 20)
-    behind = await code_at(endpoints, extension)
+        own_code = own_code.replace(bytes.fromhex(address[2:]), mark * 20)
+    extension_code = await code_at(endpoints, extension)
     with suppress(Refused):  # the code of earlier releases has fewer contracts
         stakes = Address(await Contract(endpoints, extension).read("stakesExtension"))
-        behind = behind.replace(bytes.fromhex(stakes[2:]), b"\xcc" * 20) + await code_at(endpoints, stakes)
+        extension_code = extension_code.replace(bytes.fromhex(stakes[2:]), b"\xcc" * 20) + await code_at(endpoints, stakes)
         organisations = Address(await Contract(endpoints, stakes).read("organisationsExtension"))
-        behind = behind.replace(bytes.fromhex(organisations[2:]), b"\xdd" * 20) + await code_at(endpoints, organisations)
-    return bytes(keccak(keccak(found) + keccak(behind))).hex()
+        extension_code = extension_code.replace(bytes.fromhex(organisations[2:]), b"\xdd" * 20) + await code_at(
+            endpoints, organisations
+        )
+    return bytes(keccak(keccak(own_code) + keccak(extension_code))).hex()
 
 
 async def check_code(endpoints: Endpoints, code: Address) -> None:
@@ -73,14 +75,14 @@ async def released_parts(
     """Returns which parts are this release's: ``registry`` (the proxy), ``implementation`` (with extensions), ``timelock``,
     ``governor`` (with its votes), ``council``.
     """
-    found = {
+    matches = {
         "registry": await is_made_by(endpoints, registry, proxy_creation(implementation, ANYBODY)),
         "implementation": await _is_released(endpoints, implementation, extension),
         "timelock": timelock is not None and await is_made_by(endpoints, timelock, timelock_creation(0, [])),
         "governor": timelock is not None and governor is not None and await is_released_governor(endpoints, governor, timelock),
         "council": council is not None and await is_made_by(endpoints, council, code_creation("VeilCouncil", registry)),
     }
-    return [name for name, is_ours in found.items() if is_ours]
+    return [name for name, is_ours in matches.items() if is_ours]
 
 
 async def _is_released(endpoints: Endpoints, code: Address, extension: Address) -> bool:
@@ -108,20 +110,20 @@ async def is_released_governor(endpoints: Endpoints, governor: Address, timelock
 async def is_made_by(endpoints: Endpoints, address: Address, creation: bytes, domain: str = "") -> bool:
     """True if the code at ``address`` is what ``creation`` makes.
 
-    ``domain``: under which the contract takes signatures (EIP-712), if its code says so.
+    ``domain`` is the name under which the contract accepts signatures (EIP-712), if that is part of its code.
     """
-    made = await try_call(endpoints, None, creation)
-    found, own = await code_at(endpoints, address), bytes.fromhex(address[2:])
-    # Code may have its own address in it, which was another one where it was made for comparison.
-    place = found.find(own)
+    expected = await try_call(endpoints, None, creation)
+    deployed, own = await code_at(endpoints, address), bytes.fromhex(address[2:])
+    # Code may contain its own address, and the trial run for the comparison had a different one.
+    place = deployed.find(own)
     if place < 0:
-        return found == made
-    other = made[place : place + len(own)]
+        return deployed == expected
+    trial_address = expected[place : place + len(own)]
     if domain:
         web3 = await web3_of(endpoints)
         chain_id = await web3.eth.chain_id
-        made = made.replace(_separator(domain, chain_id, other), _separator(domain, chain_id, own))
-    return found == made.replace(other, own)
+        expected = expected.replace(_separator(domain, chain_id, trial_address), _separator(domain, chain_id, own))
+    return deployed == expected.replace(trial_address, own)
 
 
 def _separator(domain: str, chain_id: int, contract: bytes) -> bytes:

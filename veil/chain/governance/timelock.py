@@ -1,7 +1,7 @@
 """Describes a timelock's operations: each is named by its calls and a salt, scheduled, then executed or cancelled.
 
-An operation is executed only after its delay. A timelock does nothing twice under one name, so that whatever is to be done again
-(a role that was given, taken and is given again) takes the next salt.
+An operation is executed only after its delay. A timelock executes nothing twice under one name, so a call that is repeated (a
+role is granted, revoked and granted again) uses the next salt.
 """
 
 from collections.abc import Sequence
@@ -22,7 +22,7 @@ NONE = bytes(32)
 ROLES = (ADMIN, "PROPOSER_ROLE", "EXECUTOR_ROLE", "CANCELLER_ROLE")
 
 DONE = 1
-"""A timelock has this in place of the time of an operation that was executed."""
+"""A timelock stores this in place of an operation's time once the operation is executed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,8 +52,8 @@ class Operation:
 
 
 def id_of(calls: Sequence[ContractCall], predecessor: bytes, salt: bytes, *, is_batch: bool = False) -> bytes:
-    """Returns the name under which a timelock knows these calls. A batch of one has another than the call alone."""
-    targets, values, data = [one.to for one in calls], [one.value_wei for one in calls], [one.data for one in calls]
+    """Returns the id under which a timelock knows these calls. A batch of one call has a different id than that call alone."""
+    targets, values, data = [call.to for call in calls], [call.value_wei for call in calls], [call.data for call in calls]
     if is_batch:
         words = abi_encode(
             ["address[]", "uint256[]", "bytes[]", "bytes32", "bytes32"], [targets, values, data, predecessor, salt]
@@ -77,14 +77,14 @@ class Timelock:
 
     async def may(self, role: str, account: Address) -> bool:
         """True if ``account`` holds a role of the timelock, or everybody does."""
-        return any([await self._contract.read("hasRole", role_id(role), one) for one in (account, NOWHERE)])
+        return any([await self._contract.read("hasRole", role_id(role), holder) for holder in (account, NOWHERE)])
 
     async def ready_at_s(self, operation: bytes) -> int:
         """Returns when the operation is ready, as :class:`Operation` has it."""
         return int(await self._contract.read("getTimestamp", operation))
 
     async def newest(self, call: ContractCall) -> tuple[Operation, bool]:
-        """Returns ``call`` under the first salt with which it was not executed, and whether it was executed with another."""
+        """Returns the operation for ``call`` with the first salt not yet executed, and whether the call was executed before."""
         count = 0
         while True:
             salt = count.to_bytes(32, "big")
@@ -102,7 +102,7 @@ class Timelock:
         )
 
     def execute(self, operation: Operation) -> bytes:
-        """Returns the calldata that does what was scheduled."""
+        """Returns the calldata that executes a scheduled operation."""
         rest = (operation.predecessor, operation.salt)
         if operation.id == id_of(operation.calls, *rest):
             (call,) = operation.calls

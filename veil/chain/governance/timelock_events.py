@@ -1,6 +1,6 @@
 """Reads from a timelock's events what it is to do, and which accounts hold its roles.
 
-The registry's ``head()`` does not cover them, and an endpoint that left one out would hide an upgrade from those who want to
+The registry's ``head()`` does not cover them, and an endpoint that left one out would hide an upgrade from operators that want to
 leave before it. So every endpoint is asked, and what any of them shows counts.
 """
 
@@ -41,23 +41,23 @@ class TimelockState:
 
 
 async def read_timelock(endpoints: Endpoints, timelock: Address, near_block: int) -> TimelockState:
-    """Returns the timelock's state. ``near_block``: about when it was deployed; its events are looked for from its first one on.
+    """Returns the timelock's state. ``near_block`` is about when it was deployed; the search goes back to its first event.
 
     Raises ChainUnavailable, Untrusted.
     """
     waiting: dict[bytes, Operation] = {}
     holders: dict[str, set[Address]] = {}
-    for answer in await told_by_all(endpoints, lambda url: _told_by(url, timelock, near_block)):
-        waiting |= {one.id: one for one in answer.waiting}
+    for answer in await told_by_all(endpoints, lambda url: _state_from(url, timelock, near_block)):
+        waiting |= {operation.id: operation for operation in answer.waiting}
         for role, accounts in answer.holders.items():
             holders.setdefault(role, set()).update(accounts)
-    return TimelockState(sorted(waiting.values(), key=lambda one: one.ready_at_s), holders)
+    return TimelockState(sorted(waiting.values(), key=lambda operation: operation.ready_at_s), holders)
 
 
 async def told_by_all(endpoints: Endpoints, ask: Callable[[str], Awaitable[T]]) -> list[T]:
-    """Returns what each endpoint answers. Raises ChainUnavailable or Untrusted when none does."""
+    """Returns the answers of all endpoints that answer. Raises ChainUnavailable or Untrusted if none does."""
     answers = await asyncio.gather(*map(ask, endpoints.urls), return_exceptions=True)
-    found: list[T] = []
+    results: list[T] = []
     failures: list[ChainUnavailable | Untrusted] = []
     for answer in answers:
         if isinstance(answer, ChainUnavailable | Untrusted):
@@ -65,41 +65,43 @@ async def told_by_all(endpoints: Endpoints, ask: Callable[[str], Awaitable[T]]) 
         elif isinstance(answer, BaseException):
             raise answer
         else:
-            found.append(answer)
-    if not found:
+            results.append(answer)
+    if not results:
         raise failures[0]
     for failure in failures:
         logger.warning("an endpoint was skipped: %s", failure.message)
-    return found
+    return results
 
 
-async def _told_by(url: str, timelock: Address, near_block: int) -> TimelockState:
-    alone = Endpoints([url], registry=timelock)
+async def _state_from(url: str, timelock: Address, near_block: int) -> TimelockState:
+    endpoint = Endpoints([url], registry=timelock)
     try:
-        asked, events = Timelock(alone, timelock), await _events(alone, timelock, near_block)
-        listed = [replace(one, ready_at_s=await asked.ready_at_s(one.id)) for one in waiting(timelock, events)]
-        return TimelockState([one for one in listed if one.is_waiting], holders(events))
+        contract, events = Timelock(endpoint, timelock), await _events(endpoint, timelock, near_block)
+        operations = [
+            replace(operation, ready_at_s=await contract.ready_at_s(operation.id)) for operation in waiting(timelock, events)
+        ]
+        return TimelockState([operation for operation in operations if operation.is_waiting], holders(events))
     finally:
-        await alone.close()
+        await endpoint.close()
 
 
 async def _events(endpoints: Endpoints, timelock: Address, near_block: int) -> list[RawLog]:
     """Returns all events of the timelock.
 
-    A timelock may be much older than the registry, and have something waiting for it since then.
+    A timelock may be much older than the registry, and may hold an operation on the registry from back then.
     """
     logs = PlainLogs(endpoints, timelock)
     newest = await logs.newest_block()
     first = min(near_block, newest)
-    found = await logs.between(first, newest)
-    while first > 0 and not any(_is_first(event, timelock) for event in found):
+    events = await logs.between(first, newest)
+    while first > 0 and not any(_is_constructor_event(event, timelock) for event in events):
         before = max(first - RANGE_MAX_BLOCKS, 0)
-        found = await logs.between(before, first - 1) + found
+        events = await logs.between(before, first - 1) + events
         first = before
-    return found
+    return events
 
 
-def _is_first(event: RawLog, timelock: Address) -> bool:
+def _is_constructor_event(event: RawLog, timelock: Address) -> bool:
     """True if the event comes from the constructor, which makes the timelock its own administrator."""
     return (
         len(event.topics) == 4
@@ -111,23 +113,23 @@ def _is_first(event: RawLog, timelock: Address) -> bool:
 
 def holders(events: Sequence[RawLog]) -> dict[str, set[Address]]:
     """Returns the accounts that may schedule, execute and cancel, by role."""
-    found: dict[str, set[Address]] = {}
+    by_role: dict[str, set[Address]] = {}
     names = {role_id(name): name for name in ROLES}
     for event in events:
         name = _names().get(event.topics[0]) if len(event.topics) == 4 else None
         if name not in ("RoleGranted", "RoleRevoked"):
             continue
-        role = found.setdefault(names.get(event.topics[1], "0x" + event.topics[1].hex()), set())
+        role = by_role.setdefault(names.get(event.topics[1], "0x" + event.topics[1].hex()), set())
         account = Address(to_checksum_address(event.topics[2][12:]))
         if name == "RoleGranted":
             role.add(account)
         else:
             role.discard(account)
-    return found
+    return by_role
 
 
 def waiting(timelock: Address, events: Sequence[RawLog]) -> list[Operation]:
-    """Returns what the events of ``timelock`` leave to do. Raises Untrusted for an operation that is not what its name says."""
+    """Returns the operations that the events leave pending. Raises Untrusted for one whose calls do not match its id."""
     calls: dict[bytes, dict[int, ContractCall]] = {}
     predecessors: dict[bytes, bytes] = {}
     salts: dict[bytes, bytes] = {}
@@ -150,8 +152,10 @@ def waiting(timelock: Address, events: Sequence[RawLog]) -> list[Operation]:
             f"an endpoint returned a malformed event of the timelock: {error}", hint="ask another endpoint"
         ) from error
     return [
-        _operation(name, timelock, tuple(one for _, one in sorted(made.items())), predecessors[name], salts.get(name, bytes(32)))
-        for name, made in calls.items()
+        _operation(
+            name, timelock, tuple(call for _, call in sorted(by_index.items())), predecessors[name], salts.get(name, bytes(32))
+        )
+        for name, by_index in calls.items()
         if name not in ended
     ]
 

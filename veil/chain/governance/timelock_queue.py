@@ -10,16 +10,17 @@ from veil.types import rfc3339
 
 def effects(calls: Sequence[ContractCall], registry: str, timelock: str = "") -> list[str]:
     """Returns what each call changes."""
-    does = []
+    texts = []
     for call in calls:
-        ours = call.to in (registry, timelock)
-        text = effect(call.data) if ours else f"{call.to} is called: {described(call.data)}"
+        is_known_target = call.to in (registry, timelock)
+        text = effect(call.data) if is_known_target else f"{call.to} is called: {described(call.data)}"
         text += " (of the timelock itself)" if call.to == timelock else ""
-        does.append(f"{text}, with {call.value_wei} wei" if call.value_wei else text)
-    return does
+        texts.append(f"{text}, with {call.value_wei} wei" if call.value_wei else text)
+    return texts
 
 
 def shown(operation: Operation, registry: str) -> dict[str, Any]:
+    """Returns a scheduled operation as commands print it."""
     return {
         "operation": operation.id.hex(),
         "timelock": operation.timelock,

@@ -1,7 +1,7 @@
 """Returns a registry's first write as a call instead of sending it, so that a multisig can make it.
 
-The file is that of Safe's Transaction Builder, in which its owners load, read and sign it: to, value, data, the chain's id, and
-in words what it does.
+The call is printed as a file for Safe's Transaction Builder, in which the multisig's owners load, read and sign it. The file has
+the target, value and data, the chain's id, and what the call does in words.
 """
 
 import json
@@ -37,7 +37,7 @@ class AccountUnknown(ConfigInvalid):
     """The call depends on its sender, and the command names none."""
 
 
-class _Nobody:
+class _KeylessSigner:
     """Stands for an account without a key."""
 
     def __init__(self, address: Address) -> None:
@@ -53,8 +53,8 @@ class _Nobody:
         raise ConfigInvalid("this needs a signature, not a transaction's call", hint="leave out --print-call")
 
 
-class _Unsent(Sender):
-    """Gives back what it is to send. Where the account is known, the chain is asked first whether it may do that."""
+class _CallRaisingSender(Sender):
+    """Raises CallToMake instead of sending. If the account is known, it first asks the chain whether that account may call."""
 
     def __init__(self, endpoints: Endpoints, signer: Signer, *, account: Address | None) -> None:
         super().__init__(endpoints, signer)
@@ -77,13 +77,13 @@ class _Unsent(Sender):
 class UnsignedRegistry(RegistryChain):
     """Reads as every client does. The first write raises :class:`CallToMake`.
 
-    ``account`` is who will send it, if that is known.
+    ``account`` is the account that will send the call, if that is known.
     """
 
     def __init__(self, rpc: Sequence[str], registry: Address, account: Address | None, *, deploy_block: int = 0) -> None:
         self.account = account
-        super().__init__(rpc, registry, _Nobody(account or NOBODY), deploy_block=deploy_block)
-        self._sender = _Unsent(self.endpoints, _Nobody(account or NOBODY), account=account)
+        super().__init__(rpc, registry, _KeylessSigner(account or NOBODY), deploy_block=deploy_block)
+        self._sender = _CallRaisingSender(self.endpoints, _KeylessSigner(account or NOBODY), account=account)
 
     @property
     def operator(self) -> Address:
@@ -134,16 +134,16 @@ def safe_batch(calls: Sequence[CallToMake], chain_id: int, account: Address | No
 def checksum(batch: dict[str, Any]) -> str:
     """Returns the checksum by which the Transaction Builder sees that a file was changed; the batch's name does not count."""
     meta = {name: value for name, value in batch["meta"].items() if name != "checksum"} | {"name": None}
-    return "0x" + keccak(_serialized(batch | {"meta": meta}).encode()).hex()
+    return "0x" + keccak(_serialize(batch | {"meta": meta}).encode()).hex()
 
 
-def _serialized(value: Any) -> str:
+def _serialize(value: Any) -> str:
     """Returns the Transaction Builder's own form: an object's sorted names as a list, then their values."""
     if isinstance(value, list):
-        return f"[{','.join(map(_serialized, value))}]"
+        return f"[{','.join(map(_serialize, value))}]"
     if isinstance(value, dict):
         names = sorted(value)
-        return "{" + _plain(names) + "".join(_serialized(value[name]) + "," for name in names) + "}"
+        return "{" + _plain(names) + "".join(_serialize(value[name]) + "," for name in names) + "}"
     return _plain(value)
 
 

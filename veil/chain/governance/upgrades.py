@@ -1,4 +1,4 @@
-"""Shows who governs a registry, and replaces its code through the timelock that holds its highest role.
+"""Shows which accounts govern a registry, and replaces its code through the timelock that holds its highest role.
 
 An upgrade is two transactions, ``delay`` apart: a member that does not agree with the new code has that time to leave.
 """
@@ -66,7 +66,7 @@ class Governing:
         """Returns what waits in the timelock, without the expired proposals that no account can execute."""
         if self.governor is None or self.state.holders.get("EXECUTOR_ROLE") != {self.governor.address}:
             return self.state.waiting
-        return [one for one in self.state.waiting if not await self.governor.has_expired(one)]
+        return [operation for operation in self.state.waiting if not await self.governor.has_expired(operation)]
 
 
 async def timelock_delay_s(chain: RegistryChain) -> int | None:
@@ -81,7 +81,7 @@ async def status(chain: RegistryChain, near_block: int = 0) -> Status:
     timelock, delay_s = await timelock_among(chain, roles.get(ADMIN, []))
     members, _ = await chain.read("memberCount", NOWHERE)
     code, extension = await implementation(chain), Address(await chain.read("extension"))
-    where = timelock.address if timelock is not None else None
+    timelock_address = timelock.address if timelock is not None else None
     governing = await _governing(chain, timelock, near_block) if timelock is not None else None
     holders, governor = (governing.state.holders, governing.governor) if governing is not None else ({}, None)
     terms, council = await chain.stake_terms(), await chain.council()
@@ -95,7 +95,7 @@ async def status(chain: RegistryChain, near_block: int = 0) -> Status:
         members=int(members),
         down_signers=await chain.down_signers(),
         roles=roles,
-        timelock=where,
+        timelock=timelock_address,
         delay_s=delay_s,
         terms=terms,
         timelock_roles={name: sorted(held) for name, held in sorted(holders.items())},
@@ -104,7 +104,7 @@ async def status(chain: RegistryChain, near_block: int = 0) -> Status:
             registry=chain.registry,
             implementation=code,
             extension=extension,
-            timelock=where,
+            timelock=timelock_address,
             governor=governor.address if governor is not None else None,
             council=council,
         ),
@@ -138,19 +138,19 @@ async def role_holders(chain: RegistryChain) -> dict[str, list[Address]]:
 async def schedule_upgrade(
     chain: RegistryChain, code: Address | None = None, migration: bytes = b""
 ) -> tuple[Address, Operation | None]:
-    """Puts this release's code on the chain, unless ``code`` is it, and schedules the upgrade.
+    """Deploys this release's code, unless ``code`` names it already, and schedules the upgrade.
 
-    Returns the new code and the operation, which is None if there is no timelock and it works at once. Raises Forbidden for an
-    account that may do neither, Untrusted for other code.
+    Returns the new code and the operation, which is None if there is no timelock and the upgrade took effect at once. Raises
+    Forbidden for an account that may neither upgrade nor schedule an upgrade, Untrusted for other code.
 
     ``migration``: a call of the new code, made in the same transaction as the upgrade.
     """
-    through = await _way(chain, ADMIN, "upgrade")
+    timelock = await _timelock_for(chain, ADMIN, "upgrade")
     if code is None:
         code = await deploy_code(chain.sender)
     else:
         await check_code(chain.endpoints, code)
-    return code, await _do(chain, through, chain.encode("upgradeToAndCall", code, migration))
+    return code, await _do(chain, timelock, chain.encode("upgradeToAndCall", code, migration))
 
 
 async def execute_upgrade(chain: RegistryChain, code: Address, migration: bytes = b"") -> Operation:
@@ -159,53 +159,53 @@ async def execute_upgrade(chain: RegistryChain, code: Address, migration: bytes 
 
 
 async def change_role(chain: RegistryChain, role: str, account: Address, *, held: bool, execute: bool) -> Operation | None:
-    """Gives ``role`` to ``account``, or takes it, by an account that administers the role.
+    """Grants ``role`` to ``account``, or revokes it. The acting account has to administer the role.
 
-    Returns None when it works at once; else the timelock's operation, scheduled or (``execute``) executed. Raises as
+    Returns None if the change took effect at once; else the timelock's operation, scheduled or (``execute``) executed. Raises as
     :func:`execute_upgrade` does.
     """
-    keeper = await role_admin(chain, role)
+    admin_role = await role_admin(chain, role)
     call = chain.encode("grantRole" if held else "revokeRole", role_id(role), account)
     what = f"{'grant' if held else 'revocation'} of {role} for {account}"
     if execute:
-        return await _execute(chain, keeper, call, what)
-    return await _do(chain, await _way(chain, keeper, f"change {role}"), call)
+        return await _execute(chain, admin_role, call, what)
+    return await _do(chain, await _timelock_for(chain, admin_role, f"change {role}"), call)
 
 
 async def change_role_admin(chain: RegistryChain, role: str, admin_role: str, *, execute: bool) -> Operation | None:
-    """Lets the holders of ``admin_role`` grant and revoke ``role``. As :func:`change_role`."""
+    """Lets the holders of ``admin_role`` grant and revoke ``role``. Returns and raises as :func:`change_role`."""
     call = chain.encode("setRoleAdmin", role_id(role), role_id(admin_role))
     if execute:
         return await _execute(chain, ADMIN, call, f"change of the administrator role of {role}")
-    return await _do(chain, await _way(chain, ADMIN, f"change the administrator role of {role}"), call)
+    return await _do(chain, await _timelock_for(chain, ADMIN, f"change the administrator role of {role}"), call)
 
 
 async def pay_pool(chain: RegistryChain, to: Address, amount_wei: int, *, execute: bool) -> Operation | None:
-    """Credits ``to`` with a part of what was forfeited. As :func:`change_role`."""
+    """Credits ``to`` with a part of what was forfeited. Returns and raises as :func:`change_role`."""
     call = chain.encode("payPool", to, amount_wei)
     if execute:
         return await _execute(chain, ADMIN, call, f"payment of {amount_wei} wei to {to}")
-    return await _do(chain, await _way(chain, ADMIN, "pay out of the pool"), call)
+    return await _do(chain, await _timelock_for(chain, ADMIN, "pay out of the pool"), call)
 
 
 async def unpause(chain: RegistryChain, *, execute: bool) -> Operation | None:
-    """Ends a pause. As :func:`change_role`."""
+    """Ends a pause. Returns and raises as :func:`change_role`."""
     if not await chain.read("paused"):
         raise Conflict("the registry is not paused", hint="there is nothing to end")
     call = chain.encode("unpause")
     if execute:
         return await _execute(chain, ADMIN, call, "end of the pause")
-    return await _do(chain, await _way(chain, ADMIN, "end the pause"), call)
+    return await _do(chain, await _timelock_for(chain, ADMIN, "end the pause"), call)
 
 
 async def change_delay(chain: RegistryChain, delay_s: int, *, execute: bool) -> Operation | None:
-    """Changes the timelock's delay, which takes the present delay. As :func:`change_role`."""
+    """Changes the timelock's delay, after the present delay. Returns and raises as :func:`change_role`."""
     timelock = await the_timelock(chain)
     return await _by(chain, timelock, timelock.update_delay(delay_s), f"change of the delay to {delay_s} s", execute)
 
 
 async def call_by_timelock(chain: RegistryChain, call: bytes, what: str, *, execute: bool) -> Operation | None:
-    """Has the timelock make a call of the registry, as its administrator or as an owner. As :func:`change_role`."""
+    """Makes the timelock call the registry, as its administrator or an owner. Returns and raises as :func:`change_role`."""
     return await _by(chain, await the_timelock(chain), ContractCall(chain.registry, call), what, execute)
 
 
@@ -225,9 +225,9 @@ async def scheduled(chain: RegistryChain, near_block: int) -> list[Operation]:
 
 
 async def execute(chain: RegistryChain, name: bytes, near_block: int) -> Operation:
-    """Does what :func:`scheduled` shows under that name. Raises NotFound, Conflict, Forbidden."""
+    """Executes the operation that :func:`scheduled` lists under ``name``. Raises NotFound, Conflict, Forbidden."""
     governing = await the_governing(chain, near_block)
-    operation, governor = _named(governing.state.waiting, name), governing.governor
+    operation, governor = _find_operation(governing.state.waiting, name), governing.governor
     if governor is None or not await governor.decided(operation):
         await _execute_now(chain, governing.timelock, operation, f"operation {name.hex()}")
         return operation
@@ -238,18 +238,18 @@ async def execute(chain: RegistryChain, name: bytes, near_block: int) -> Operati
 
 
 async def cancel(chain: RegistryChain, name: bytes, near_block: int) -> Operation:
-    """Takes back what :func:`scheduled` shows under that name. Raises NotFound, Forbidden."""
-    operation, timelock = _named(await scheduled(chain, near_block), name), await the_timelock(chain)
+    """Cancels the operation that :func:`scheduled` lists under ``name``. Raises NotFound, Forbidden."""
+    operation, timelock = _find_operation(await scheduled(chain, near_block), name), await the_timelock(chain)
     await _may(chain, timelock, "CANCELLER_ROLE")
     await chain.call(timelock.address, timelock.cancel(operation))
     return operation
 
 
-def _named(waiting: Sequence[Operation], name: bytes) -> Operation:
-    found = next((one for one in waiting if one.id == name), None)
-    if found is None:
+def _find_operation(waiting: Sequence[Operation], name: bytes) -> Operation:
+    operation = next((candidate for candidate in waiting if candidate.id == name), None)
+    if operation is None:
         raise NotFound(f"no scheduled change has the name {name.hex()}", hint="see `veil registry changes`")
-    return found
+    return operation
 
 
 async def the_timelock(chain: RegistryChain) -> Timelock:
@@ -279,14 +279,14 @@ async def _governing(chain: RegistryChain, timelock: Timelock, near_block: int) 
 
 async def role_admin(chain: RegistryChain, role: str) -> str:
     """Returns the role whose holders grant and revoke ``role``, by its name where that is known."""
-    found = bytes(await chain.read("getRoleAdmin", role_id(role)))
-    return next((name for name in ROLES if role_id(name) == found), "0x" + found.hex())
+    admin_id = bytes(await chain.read("getRoleAdmin", role_id(role)))
+    return next((name for name in ROLES if role_id(name) == admin_id), "0x" + admin_id.hex())
 
 
-async def _way(chain: RegistryChain, role: str, what: str) -> Timelock | None:
+async def _timelock_for(chain: RegistryChain, role: str, what: str) -> Timelock | None:
     """Returns the timelock through which this account acts with ``role``; None if it or the council holds it. Raises Forbidden.
 
-    Where the account is not known, it is taken for one that may: a timelock's proposer if one holds the role, else a holder.
+    If the account is not known, it is assumed to be permitted: a timelock's proposer if a timelock holds the role, else a holder.
     """
     account = sender_of(chain)
     if account is not None and await chain.read("hasRole", role_id(role), account):
@@ -298,29 +298,29 @@ async def _way(chain: RegistryChain, role: str, what: str) -> Timelock | None:
     if timelock is None:
         if account is None:
             return None
-        named = f"sign as {', '.join(holders)}" if holders else "no account holds it"
-        raise Forbidden(f"{account} may not {what}: it does not hold {role}", hint=named)
+        hint = f"sign as {', '.join(holders)}" if holders else "no account holds it"
+        raise Forbidden(f"{account} may not {what}: it does not hold {role}", hint=hint)
     await _may(chain, timelock, "PROPOSER_ROLE")
     return timelock
 
 
-async def _do(chain: RegistryChain, through: Timelock | None, call: bytes) -> Operation | None:
+async def _do(chain: RegistryChain, timelock: Timelock | None, call: bytes) -> Operation | None:
     """Makes ``call`` at once, or schedules it in a timelock. Raises Conflict when it is scheduled already."""
-    if through is None:
+    if timelock is None:
         await chain.call(chain.registry, call)
         return None
-    return await _schedule(chain, through, ContractCall(chain.registry, call))
+    return await _schedule(chain, timelock, ContractCall(chain.registry, call))
 
 
-async def _schedule(chain: RegistryChain, through: Timelock, call: ContractCall) -> Operation:
-    operation, _ = await through.newest(call)
+async def _schedule(chain: RegistryChain, timelock: Timelock, call: ContractCall) -> Operation:
+    operation, _ = await timelock.newest(call)
     if operation.is_waiting:
         raise Conflict(
             f"this change is already scheduled, and can be executed from {rfc3339(operation.ready_at_s)}",
             hint="then run the same command with --execute",
         )
-    await chain.call(through.address, through.schedule(operation, await through.delay_s()))
-    return replace(operation, ready_at_s=await through.ready_at_s(operation.id))
+    await chain.call(timelock.address, timelock.schedule(operation, await timelock.delay_s()))
+    return replace(operation, ready_at_s=await timelock.ready_at_s(operation.id))
 
 
 async def _execute(chain: RegistryChain, role: str, call: bytes, what: str) -> Operation:
@@ -373,7 +373,7 @@ async def timelock_among(chain: RegistryChain, holders: list[Address]) -> tuple[
         timelock = Timelock(chain.endpoints, holder)
         try:
             return timelock, await timelock.delay_s()
-        except Refused:  # another contract, that has no such function
+        except Refused:  # another contract, which has no such function
             continue
     return None, 0
 

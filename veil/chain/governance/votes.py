@@ -35,12 +35,15 @@ def calls_of(printed: bytes) -> list[ContractCall]:
     hint = "a proposal is what a command prints with --print-call"
     try:
         batch = msgspec.json.decode(printed, type=_Batch)
-        made = [(one.to, bytes.fromhex((one.data or "").removeprefix("0x")), int(one.value)) for one in batch.transactions]
+        calls = [
+            (transaction.to, bytes.fromhex((transaction.data or "").removeprefix("0x")), int(transaction.value))
+            for transaction in batch.transactions
+        ]
     except (msgspec.DecodeError, ValueError) as error:
         raise InvalidInput(f"the file has no call: {error}", hint=hint) from error
-    if not made or not all(is_address(to) and data and value >= 0 for to, data, value in made):
+    if not calls or not all(is_address(to) and data and value >= 0 for to, data, value in calls):
         raise InvalidInput("a call in the file has no data or no target address", hint=hint)
-    return [ContractCall(Address(to_checksum_address(to)), data, value) for to, data, value in made]
+    return [ContractCall(Address(to_checksum_address(to)), data, value) for to, data, value in calls]
 
 
 async def propose(
@@ -52,7 +55,7 @@ async def propose(
     admitted: Sequence[Address],
     expelled: Sequence[Address],
 ) -> Proposal:
-    """Proposes ``calls``, and changes of who has a vote, to the organisations. Raises Forbidden, Conflict, Refused."""
+    """Proposes ``calls`` to the organisations, with voters to admit or expel. Raises Forbidden, Conflict, Refused."""
     governor, timelock = await _governor(chain, near_block)
     votes, account = await governor.votes(), sender_of(chain)
     if account is not None and not await votes.read("getPastVotes", account, await now_s_of(chain) - 1):
@@ -60,23 +63,23 @@ async def propose(
             f"{account} has no vote, or got it only in the newest block",
             hint="see `veil registry status` for the accounts that have one",
         )
-    for who, held in [*((one, True) for one in admitted), *((one, False) for one in expelled)]:
-        if bool(await votes.read("getVotes", who)) is held:
-            raise Conflict(f"{who} has {'a' if held else 'no'} vote already", hint="there is nothing to propose")
-        calls = [*calls, ContractCall(votes.address, calldata("setVote", who, held, artifact="VeilVotes"))]
+    for voter, held in [*((address, True) for address in admitted), *((address, False) for address in expelled)]:
+        if bool(await votes.read("getVotes", voter)) is held:
+            raise Conflict(f"{voter} has {'a' if held else 'no'} vote already", hint="there is nothing to propose")
+        calls = [*calls, ContractCall(votes.address, calldata("setVote", voter, held, artifact="VeilVotes"))]
     for call in calls:
-        await _try(chain, timelock, call)
-    wanted = Proposal(account or NOWHERE, tuple(calls), reason_of(account, reason) if account else reason, 0)
-    if await governor.exists(wanted.id):
+        await _check_call(chain, timelock, call)
+    proposal = Proposal(account or NOWHERE, tuple(calls), reason_of(account, reason) if account else reason, 0)
+    if await governor.exists(proposal.id):
         raise Conflict(
             "the same change was already proposed with the same reason", hint="say with --reason why it is proposed again"
         )
-    await chain.sender.send(governor.address, governor.propose(calls, wanted.reason))
-    return replace(wanted, ends_at_s=await governor.ends_at_s(wanted.id))
+    await chain.sender.send(governor.address, governor.propose(calls, proposal.reason))
+    return replace(proposal, ends_at_s=await governor.ends_at_s(proposal.id))
 
 
-async def _try(chain: RegistryChain, timelock: Timelock, call: ContractCall) -> None:
-    """Checks that the timelock could make the call now, so that no vote of weeks is about what fails in the end."""
+async def _check_call(chain: RegistryChain, timelock: Timelock, call: ContractCall) -> None:
+    """Checks that the timelock could make the call now, so that no vote of weeks is spent on a call that fails in the end."""
     try:
         await try_call(chain.endpoints, call.to, call.data, sender=timelock.address, value_wei=call.value_wei)
     except (Refused, Forbidden) as error:
@@ -88,13 +91,16 @@ async def _try(chain: RegistryChain, timelock: Timelock, call: ContractCall) -> 
 async def proposals(chain: RegistryChain, near_block: int) -> list[tuple[Proposal, str, dict[str, int]]]:
     """Returns each proposal with its state and its votes, the oldest first."""
     governor, _ = await _governor(chain, near_block)
-    return [(one, await governor.state(one.id), await governor.tally(one.id)) for one in await governor.proposals(near_block)]
+    return [
+        (proposal, await governor.state(proposal.id), await governor.tally(proposal.id))
+        for proposal in await governor.proposals(near_block)
+    ]
 
 
 async def vote(chain: RegistryChain, near_block: int, name: bytes, choice: str) -> dict[str, int]:
     """Casts a vote, and returns the tally with it. Raises NotFound, Conflict, Forbidden."""
     governor, _ = await _governor(chain, near_block)
-    proposal, account = await _proposed(governor, near_block, name), sender_of(chain)
+    proposal, account = await _find_proposal(governor, near_block, name), sender_of(chain)
     if (state := await governor.state(name)) == "Pending":
         raise Conflict("voting on this proposal has not started", hint="voting starts with the chain's next block")
     if state != "Active":
@@ -110,9 +116,9 @@ async def vote(chain: RegistryChain, near_block: int, name: bytes, choice: str) 
 
 
 async def schedule(chain: RegistryChain, near_block: int, name: bytes) -> Operation:
-    """Gives the timelock what was accepted; any account may. Raises NotFound, Conflict."""
+    """Hands an accepted proposal to the timelock; any account may. Raises NotFound, Conflict."""
     governor, timelock = await _governor(chain, near_block)
-    proposal = await _proposed(governor, near_block, name)
+    proposal = await _find_proposal(governor, near_block, name)
     await governor.refuse_expired(name)
     if (state := await governor.state(name)) != "Succeeded":
         raise Conflict(f"the proposal cannot be scheduled: it is {state}", hint=f"voting ends at {rfc3339(proposal.ends_at_s)}")
@@ -122,7 +128,7 @@ async def schedule(chain: RegistryChain, near_block: int, name: bytes) -> Operat
 
 
 async def replacement(chain: RegistryChain, near_block: int, deployed: Address | None) -> tuple[Address, list[ContractCall]]:
-    """Deploys this release's Governor for the same voters, unless ``deployed`` is it.
+    """Deploys this release's Governor for the same voters, unless ``deployed`` names it already.
 
     Returns its address, and the calls by which the timelock replaces the present one. Raises NotFound, Conflict, Untrusted.
     """
@@ -150,8 +156,8 @@ async def _governor(chain: RegistryChain, near_block: int) -> tuple[Governor, Ti
     return governing.governor, governing.timelock
 
 
-async def _proposed(governor: Governor, near_block: int, name: bytes) -> Proposal:
-    found = next((one for one in await governor.proposals(near_block) if one.id == name), None)
-    if found is None:
+async def _find_proposal(governor: Governor, near_block: int, name: bytes) -> Proposal:
+    proposal = next((candidate for candidate in await governor.proposals(near_block) if candidate.id == name), None)
+    if proposal is None:
         raise NotFound(f"nothing was proposed under the name {name.hex()}", hint="see `veil registry proposals`")
-    return found
+    return proposal

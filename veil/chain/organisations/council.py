@@ -25,7 +25,7 @@ from veil.store.rows import OrganisationRow
 from veil.types import Address, Digest
 
 COUNTING_GAS = 900_000
-"""How much gas a vote needs besides its call, with the most organisations."""
+"""How much gas a vote needs besides its call, in a cluster with the largest number of organisations."""
 
 ADMISSION_GAS = 1_200_000
 """How much gas the admission of a joiner needs at most."""
@@ -37,7 +37,11 @@ _VOTED = bytes(keccak(b"Voted(bytes32,address,address,bytes)"))
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Invitation:
-    """Describes an invitation. ``inviter`` and ``approvals`` are ids of organisations; ``needed`` counts while it is open."""
+    """Describes an invitation.
+
+    ``inviter`` and ``approvals`` are ids of organisations. ``needed``, the number of approvals that it takes, applies while it is
+    open.
+    """
 
     ticket: Address
     name: str
@@ -97,11 +101,11 @@ class Council:
     # invitations
 
     async def invitations(self) -> list[Invitation]:
-        """Returns those that wait for a request or for approvals."""
+        """Returns the invitations that wait for a request or for approvals."""
         return [await self.invitation(ticket) for ticket in await self._contract.read("openTickets")]
 
     async def invitation(self, ticket: Address) -> Invitation:
-        """Returns one invitation, also an ended one. Raises NotFound."""
+        """Returns one invitation, even if it has ended. Raises NotFound."""
         record, approvals, needed = await self._contract.read("getInvitation", ticket)
         name, kind, status, inviter, _, expiry_s, digest, request = record
         if not status:
@@ -141,7 +145,10 @@ class Council:
         await self._send("revoke", ticket)
 
     async def relay(self, request: JoinRequest) -> None:
-        """Puts a request on the chain, unless it is there. Raises Untrusted for a false proof, Conflict after another request."""
+        """Puts a join request on the chain, unless it is there already.
+
+        Raises Untrusted for a false proof, and Conflict if the invitation has another request.
+        """
         request.check(self._chain.chain_id, self._chain.registry)
         if (await self.invitation(request.ticket)).request != request:
             await self._send("relay", request.ticket, request.values)
@@ -166,7 +173,7 @@ class Council:
         return await self.vote(self.registry_call("expel", organisation))
 
     async def vote(self, call: ContractCall) -> CallVotes:
-        """Votes for ``call``. Raises what the call would raise now, and Conflict if other votes have just made it."""
+        """Votes for ``call``. Raises what the call would raise now, and Conflict if other votes have just executed it."""
         before = await self.tally(call)
         gas = await self.estimate(self.address, call)
         receipt = await self._cast(self._contract.encode("vote", call.to, call.data, before.round), gas + gas // 4)
@@ -177,23 +184,23 @@ class Council:
         await self._send("withdrawVote", call_id(call))
 
     async def tally(self, call: ContractCall) -> CallVotes:
-        votes, needed, made = await self._contract.read("votesFor", call_id(call))
-        return CallVotes(call=call, votes=await self._ids(votes), needed=needed, round=made)
+        votes, needed, times_made = await self._contract.read("votesFor", call_id(call))
+        return CallVotes(call=call, votes=await self._ids(votes), needed=needed, round=times_made)
 
     async def tallies(self) -> list[CallVotes]:
         """Returns the calls that have votes now, oldest first."""
         reader = PlainLogs(self._chain.endpoints, self.address, _VOTED)
-        voted = await reader.between(self._chain.deploy_block, await reader.newest_block())
-        calls = dict.fromkeys(abi_decode(["address", "bytes"], log.data) for log in voted)
-        found = [await self.tally(ContractCall(Address(to_checksum_address(to)), data)) for to, data in calls]
-        return [tally for tally in found if tally.votes]
+        vote_logs = await reader.between(self._chain.deploy_block, await reader.newest_block())
+        calls = dict.fromkeys(abi_decode(["address", "bytes"], log.data) for log in vote_logs)
+        tallies = [await self.tally(ContractCall(Address(to_checksum_address(to)), data)) for to, data in calls]
+        return [tally for tally in tallies if tally.votes]
 
     async def estimate(self, sender: Address, call: ContractCall) -> int:
         """Returns the gas that ``sender`` would need for ``call``. Raises the call's error."""
         return await estimate_gas(self._chain.endpoints, call.to, call.data, sender=sender)
 
     async def _cast(self, data: bytes, effect_gas: int) -> SentReceipt:
-        """Sends a vote with gas for its effect: another vote in the same block can make it the deciding one."""
+        """Sends a vote with enough gas for its effect too: another vote in the same block can make this the deciding one."""
         await self.estimate(self._chain.operator, ContractCall(self.address, data))
         self._chain.expect("a vote is on its way")
         return await self._chain.sender.send(self.address, data, gas=COUNTING_GAS + _GAS_PER_BYTE * len(data) + effect_gas)

@@ -34,7 +34,7 @@ FOUNDING_GAS = 30_000_000
 """How much gas the deployer needs ether for."""
 
 _PROXY, _COUNCIL, _TIMELOCK, _CHANNEL = range(len(CODE), len(CODE) + 4)
-"""The deployer creates these with the nonces after those of the code."""
+"""The deployer creates these contracts with the nonces that follow those of the implementation."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -73,8 +73,8 @@ async def found_registry(
 ) -> FoundedRegistry:
     """Sends what is still missing of the deployment. The founder's node is then Active, and ``deployer`` holds no role.
 
-    ``channel`` makes the contract of a channel on standby (:func:`veil.channel.contract.channel_creation`).
-    Raises Conflict if ``deployer`` has sent anything else, NotYet while an earlier transaction stays in the pool.
+    ``channel`` returns the creation code for a state channel on standby (:func:`veil.channel.contract.channel_creation`). Raises
+    Conflict if ``deployer`` has sent anything else, NotYet while an earlier transaction stays in the pool.
     """
     name = name_word(founder.name)
     registry, council, timelock = (_created_at(deployer.address, nonce) for nonce in (_PROXY, _COUNCIL, _TIMELOCK))
@@ -90,13 +90,13 @@ async def found_registry(
             web3 = await web3_of(sender.endpoints)
             chain_id = await web3.eth.chain_id
             proof = prove_possession(founder.identity, cluster_id(chain_id, registry), founder.account)
-            first = (0, name, founder.identity.peer_id, founder.account, proof)
+            first_organisation = (0, name, founder.identity.peer_id, founder.account, proof)
             content = write_policy(changed(policy, {"finality": finality or ""}))
             if await contract.read("getClusterPolicy") != content:
                 await sender.send(registry, contract.encode("setClusterPolicy", content))
             if not await contract.read("isRestricted"):
                 await sender.send(registry, contract.encode("setRestricted", True))
-            await sender.send(registry, contract.encode("found", council, timelock, first))
+            await sender.send(registry, contract.encode("found", council, timelock, first_organisation))
         block = await _first_block(sender.endpoints, registry)
     return FoundedRegistry(registry=registry, block=block, council=council, timelock=timelock)
 
@@ -130,8 +130,8 @@ async def _create(sender: Sender, deployer: Address, creations: Sequence[bytes])
 @retry(retry=retry_if_exception_type(NotYet), stop=stop_after_delay(DEADLINE_S), wait=wait_random(0.2, 0.5), reraise=True)
 async def _settled_nonce(endpoints: Endpoints, deployer: Address) -> int:
     """Returns the next nonce, once what an interrupted run left in the pool is mined."""
-    asked = [("eth_getTransactionCount", [deployer, block]) for block in ("latest", "pending")]
-    used, free = (int(answer.value(str), 16) for answer in await reach(endpoints, lambda rpc: rpc.batch(asked)))
+    calls = [("eth_getTransactionCount", [deployer, block]) for block in ("latest", "pending")]
+    used, free = (int(answer.value(str), 16) for answer in await reach(endpoints, lambda rpc: rpc.batch(calls)))
     if free > used:
         raise NotYet(f"a transaction of {deployer} is not mined yet", hint="check that the chain makes blocks, then try again")
     return used

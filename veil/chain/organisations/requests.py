@@ -75,7 +75,7 @@ class JoinRequest:
 
     @classmethod
     def of(cls, ticket: str, values: tuple[Any, ...]) -> "JoinRequest":
-        """Returns the request in the contract's struct."""
+        """Converts the values of the contract's struct to a request."""
         peer, account, proof, host, consent, signature = values
         text = host.decode("ascii", "replace")
         return cls(
@@ -93,7 +93,7 @@ class JoinRequest:
 
     @classmethod
     def from_bytes(cls, data: bytes) -> "JoinRequest":
-        """Returns the request of which ``data`` is exactly the bytes. Raises Untrusted. The council checks its signatures."""
+        """Parses a request; ``data`` must be exactly its encoding. Raises Untrusted. The council checks its signatures."""
         try:
             request = cls.of(*abi_decode(_LAYOUT, data[len(_TAG) : REQUEST_MAX_BYTES]))
         except (DecodingError, ValueError, OverflowError):

@@ -9,7 +9,7 @@ from veil.types import Address
 
 
 class VotesMissing(Exception):
-    """The vote counts, and the call is not made yet. It is no error: it ends a command that has nothing else to do."""
+    """The vote counts, but the call needs more votes. This is no error: it ends a command that has nothing else to do."""
 
     def __init__(self, tally: CallVotes) -> None:
         super().__init__(f"{len(tally.votes)} of {tally.needed} votes")
@@ -17,7 +17,7 @@ class VotesMissing(Exception):
 
 
 async def by_vote(council: Council, call: ContractCall) -> SentReceipt:
-    """Votes for ``call``, and returns the receipt if that made it. Raises VotesMissing otherwise."""
+    """Votes for ``call``, and returns the receipt if this vote executed it. Raises VotesMissing otherwise."""
     tally = await council.vote(call)
     if tally.made is None:
         raise VotesMissing(tally)
@@ -25,7 +25,7 @@ async def by_vote(council: Council, call: ContractCall) -> SentReceipt:
 
 
 async def vote_instead(chain: RegistryChain, to: Address, data: bytes) -> SentReceipt | None:
-    """Votes for a call that was forbidden to the account, as :func:`by_vote`. Returns None if no council may make it either."""
+    """Votes for a call that was forbidden to the account, like :func:`by_vote`. Returns None if no council may make it either."""
     council, call = await council_of(chain), ContractCall(to, data)
     if council is None:
         return None

@@ -17,14 +17,14 @@ MAY_BE_MINED = (
 
 
 class ClientClosed(DeadlineExceeded, ChainUnavailable):
-    """The client was closed while a caller waited, whose transaction may have left."""
+    """The client was closed while a caller waited. That caller's transaction may have been sent."""
 
 
 class Batcher(Generic[Question, Reply]):
     """Collects questions while earlier ones are under way, and sends them as one.
 
-    ``ask`` gets at most ``most`` questions and gives a reply or an error for each, in their order; every caller gets what it
-    raises. A caller that stops waiting cancels no other.
+    ``ask`` gets at most ``most`` questions, and returns a reply or an error for each, in their order. If it raises, every caller
+    in that batch gets the error. A caller that stops waiting cancels no other.
     """
 
     def __init__(
@@ -45,39 +45,39 @@ class Batcher(Generic[Question, Reply]):
     async def __call__(self, question: Question) -> Reply:
         if self._closed:
             raise closed()
-        answered: asyncio.Future[Reply] = asyncio.get_running_loop().create_future()
-        self._waiting.append((question, answered))
+        reply: asyncio.Future[Reply] = asyncio.get_running_loop().create_future()
+        self._waiting.append((question, reply))
         if self._asking is None or self._asking.done():
             self._asking = asyncio.create_task(self._work(), name=self._name)
-        return await answered
+        return await reply
 
     async def _work(self) -> None:
         try:
             while self._waiting:
-                taken, self._waiting = self._waiting[: self._most], self._waiting[self._most :]
-                await self._ask_for([one for one in taken if not one[1].done()])
+                batch, self._waiting = self._waiting[: self._most], self._waiting[self._most :]
+                await self._ask_for([entry for entry in batch if not entry[1].done()])
         except asyncio.CancelledError:
             _give(self._waiting, [closed()] * len(self._waiting))
             raise
 
-    async def _ask_for(self, wanted: "list[tuple[Question, asyncio.Future[Reply]]]") -> None:
-        replies: Sequence[Reply | Exception] = [closed()] * len(wanted)
+    async def _ask_for(self, batch: "list[tuple[Question, asyncio.Future[Reply]]]") -> None:
+        replies: Sequence[Reply | Exception] = [closed()] * len(batch)
         try:
-            replies = await self._ask([question for question, _ in wanted]) if wanted else []
+            replies = await self._ask([question for question, _ in batch]) if batch else []
         except Exception as error:  # noqa: BLE001 - it is raised where it is waited for
-            replies = [error] * len(wanted)
+            replies = [error] * len(batch)
         finally:
-            _give(wanted, replies)
+            _give(batch, replies)
 
 
-def _give(wanted: "Sequence[tuple[Question, asyncio.Future[Reply]]]", replies: Sequence[Reply | Exception]) -> None:
-    for (_, answered), reply in zip(wanted, replies, strict=True):
-        if answered.done():
+def _give(batch: "Sequence[tuple[Question, asyncio.Future[Reply]]]", replies: Sequence[Reply | Exception]) -> None:
+    for (_, future), reply in zip(batch, replies, strict=True):
+        if future.done():
             continue
         if isinstance(reply, Exception):
-            answered.set_exception(reply)
+            future.set_exception(reply)
         else:
-            answered.set_result(reply)
+            future.set_result(reply)
 
 
 def closed() -> ChainUnavailable:

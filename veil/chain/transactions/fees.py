@@ -1,4 +1,4 @@
-"""Decides what a transaction offers for its gas: at first, when it waits, and in place of another. Never more than its ceiling.
+"""Decides which fees a transaction offers: at first, when it waits, and in place of another. They never exceed a ceiling.
 
 An endpoint says what gas costs, and nothing proves it right. The ceiling (VEIL_CHAIN_FEE_MAX) bounds what a lie can cost.
 """
@@ -13,11 +13,14 @@ from veil.settings.values import WEI_PER
 GWEI = WEI_PER["gwei"]
 
 GAS_PRICE_MAX_WEI = 10_000 * GWEI
-"""The ceiling for each unit of gas while none is set. Chains whose coin is cheap ask for thousands of gwei, and a deployment
-needs 250 times the gas of a transfer: no single amount would both allow those and protect small transactions."""
+"""Each unit of gas may cost this much while no ceiling is set.
+
+The default is per unit, because no single total would do: chains whose coin is cheap ask for thousands of gwei, and a deployment
+needs 250 times the gas of a transfer. A total that allowed those would not protect small transactions.
+"""
 
 FEE_STEP = 1.25
-"""What a replacement offers over the version before it."""
+"""A replacement offers this many times the fees of the version before it."""
 
 FEE_STEP_LEAST = 1.125
 """Pools want 1.10 (geth) to 1.125 (others) times the fee and the tip of the version before."""
@@ -26,8 +29,10 @@ FEE_GROWTH_MAX = 4
 """How many times the usual fees are offered at most to get past a refusal."""
 
 INSISTED_TIP_MAX_WEI = 100 * GWEI
-"""Refusals raise the tip up to this, or to FEE_GROWTH_MAX times the usual one. A full pool refuses in the same words as a pool
-with a minimum, whatever is offered."""
+"""Refusals raise the tip at most to this, or to FEE_GROWTH_MAX times the usual tip if that is more.
+
+The bound is needed because a full pool refuses any offer, in the same words as a pool with a minimum fee.
+"""
 
 
 class Fees(NamedTuple):
@@ -100,15 +105,15 @@ class FeeCeiling:
         return price.usual.at_most(self.per_gas_wei)
 
     def after(self, before: Fees, price: GasPrice) -> Fees:
-        """Returns what the version after ``before`` offers. Raises Refused where no pool would accept what the ceiling allows."""
+        """Returns what the version after ``before`` offers. Raises Refused if the ceiling allows no raise that a pool accepts."""
         self._check(price)
         least = before.times(FEE_STEP_LEAST).most
         if least > self.per_gas_wei:
-            raise self._reached(least)
+            raise self._ceiling_error(least)
         return before.times(FEE_STEP).at_least(price.usual).at_most(self.per_gas_wei)
 
     def bids(self, price: GasPrice) -> list[Fees]:
-        """Returns rising offers for the place of a transaction whose fees are unknown. Raises Refused as :meth:`first`.
+        """Returns rising offers for replacing a transaction whose fees are unknown. Raises Refused as :meth:`first` does.
 
         A transaction that offers less than blocks cost has a lower tip than the last offer.
         """
@@ -119,9 +124,9 @@ class FeeCeiling:
 
     def _check(self, price: GasPrice) -> None:
         if price.wei > self.per_gas_wei:
-            raise self._reached(price.wei)
+            raise self._ceiling_error(price.wei)
 
-    def _reached(self, wanted_wei: int) -> Refused:
+    def _ceiling_error(self, wanted_wei: int) -> Refused:
         wanted, allowed = (self.gas * wei / WEI_PER["ether"] for wei in (wanted_wei, self.per_gas_wei))
         return Refused(
             f"the transaction could cost {wanted:g} ether ({self.gas:,} gas at {wanted_wei / GWEI:g} gwei), "

@@ -1,7 +1,7 @@
 """Tracks one signed transaction until it is mined: its nonce, its fees, and everything that was broadcast for them.
 
-A transaction that waits too long is replaced by one with the same nonce and higher fees. Any of the versions may be the one
-that is mined, so that all of them are looked for.
+A transaction that waits too long is replaced by one with the same nonce and higher fees. Any of the versions may be the one that
+is mined, so all of them are looked for.
 """
 
 from dataclasses import dataclass, field
@@ -27,9 +27,9 @@ class Flight:
     """Says why the newest version could not be replaced, if that was tried."""
     gap_fills: int = 0
     gap_seen: int | None = None
-    """The last look found this unused nonce before the transaction's own."""
+    """The last check of the pool found this nonce unused, below the transaction's own."""
     used_seen: int | None = None
-    """The looks so far found all nonces below this one mined."""
+    """The checks so far found all nonces below this one mined."""
 
     def __post_init__(self) -> None:
         self.versions.append(self.raw)

@@ -1,8 +1,8 @@
-"""Judges by the account's state why an endpoint refused a transaction: every client says it in other words.
+"""Judges by the account's state why an endpoint refused a transaction, because every client words its refusals differently.
 
-What the endpoint knows by its hash was taken, whatever was answered. What it does not know is compared with the account: its
-nonces, its balance, the base fee. Words only decide where servers behind one name contradict each other, and where a pool has
-a rule of its own: a minimum fee, or one transaction at a time.
+If the endpoint knows the transaction by its hash, it has accepted it, whatever it answered. Otherwise the transaction is compared
+with the account's nonces and balance, and with the base fee. The message decides only where servers behind one name contradict
+each other, and where a pool has a rule of its own: a minimum fee, or one transaction at a time.
 """
 
 import re
@@ -25,7 +25,7 @@ _POOR = re.compile(r"insufficient|balance", re.IGNORECASE)
 
 _FEE = re.compile(r"underpriced|fee|tip|gas ?price", re.IGNORECASE)
 _OVER_A_LIMIT = re.compile(r"exceed", re.IGNORECASE)
-"""This word means a limit of the endpoint's own: offering more would be the wrong answer."""
+"""This word signals a limit of the endpoint's own, so offering more would not help."""
 
 
 class NotTaken(Exception):
@@ -41,7 +41,7 @@ class NonceTaken(NotTaken):
 
 
 class EndpointBehind(NotTaken):
-    """The endpoint has not heard of an earlier transaction or block, or is full, and may take this one in a moment."""
+    """The endpoint has not heard of an earlier transaction or block, or is full, and may accept this one in a moment."""
 
 
 class TooCheap(NotTaken):
@@ -59,7 +59,7 @@ class Account:
     """Holds what an endpoint says of an account after it refused transactions."""
 
     known: frozenset[str]
-    """Holds the hashes of the refused transactions that the endpoint has all the same."""
+    """Holds the hashes of the refused transactions that the endpoint has anyway."""
     used: int
     """This is the first nonce that no block has."""
     free: int
@@ -70,7 +70,7 @@ class Account:
     @classmethod
     async def read(cls, rpc: Rpc, address: Address, refused: Sequence[Flight]) -> "Account":
         """Asks the endpoint about the account. Raises ChainUnavailable."""
-        used, free, balance, newest, *found = await rpc.batch(
+        used, free, balance, newest, *lookups = await rpc.batch(
             [
                 ("eth_getTransactionCount", [address, "latest"]),
                 ("eth_getTransactionCount", [address, "pending"]),
@@ -79,7 +79,7 @@ class Account:
                 *(("eth_getTransactionByHash", [flight.hash]) for flight in refused),
             ]
         )
-        known = {flight.hash for flight, answer in zip(refused, found, strict=True) if answer.optional(dict[str, Any])}
+        known = {flight.hash for flight, answer in zip(refused, lookups, strict=True) if answer.optional(dict[str, Any])}
         return cls(
             known=frozenset(known),
             used=int(used.value(str), 16),
@@ -90,11 +90,11 @@ class Account:
 
 
 def judged(flight: Flight, error: RpcRefused, account: Account, *, again: bool) -> Exception | None:
-    """Returns what ``error`` means; None where the transaction was taken.
+    """Returns the exception that ``error`` stands for, or None if the endpoint has accepted the transaction.
 
-    ``again``: it may have been by an earlier attempt, of which no answer came.
+    ``again`` says that an earlier attempt got no answer, so the endpoint may have accepted the transaction then.
     """
-    said, fees = error.said, flight.fees
+    message, fees = error.said, flight.fees
     if flight.hash in account.known:
         return None
     if max(account.used, account.free) > flight.nonce:
@@ -103,24 +103,24 @@ def judged(flight: Flight, error: RpcRefused, account: Account, *, again: bool) 
         return poor(flight.transaction["from"], account.balance_wei, flight.cost_wei)
     offered = f"{(fees.most if fees.tip is None else fees.tip) / 10**9:g} gwei"
     if fees.most < account.base_fee_wei:
-        return TooCheap(offered, said, floor=False)
-    if _DELEGATED.search(said):
-        return OneAtATime(said)
-    if _TOO_EARLY.search(said) or is_behind(error):
-        return EndpointBehind(said)
-    if _NONCE.search(said):
+        return TooCheap(offered, message, floor=False)
+    if _DELEGATED.search(message):
+        return OneAtATime(message)
+    if _TOO_EARLY.search(message) or is_behind(error):
+        return EndpointBehind(message)
+    if _NONCE.search(message):
         return NonceTaken()
-    if _POOR.search(said):
+    if _POOR.search(message):
         return poor(flight.transaction["from"], account.balance_wei, flight.cost_wei)
-    if _FEE.search(said) and not _OVER_A_LIMIT.search(said):
-        return TooCheap(offered, said, floor=True)
+    if _FEE.search(message) and not _OVER_A_LIMIT.search(message):
+        return TooCheap(offered, message, floor=True)
     return None if again else translated(error)
 
 
 def poor(address: str, balance_wei: int, needed_wei: int) -> VeilError:
     """Returns the error for an account that cannot pay."""
-    has, needed = Context(3, ROUND_DOWN).divide(balance_wei, 10**18), Context(3, ROUND_UP).divide(needed_wei, 10**18)
+    balance, needed = Context(3, ROUND_DOWN).divide(balance_wei, 10**18), Context(3, ROUND_UP).divide(needed_wei, 10**18)
     return Refused(
-        f"{address} cannot pay for the gas: it has {has:f} ether, and up to {needed:f} are needed",
+        f"{address} cannot pay for the gas: it has {balance:f} ether, and up to {needed:f} are needed",
         hint="send ether to it",
     )

@@ -15,7 +15,7 @@ from veil.errors import ConfigInvalid, Forbidden
 from veil.types import Secret
 
 RAW_KEY = "VEIL_OPERATOR_KEY"
-"""This environment variable holds a raw key, for development: others on a machine may read a process's environment."""
+"""This environment variable holds a raw key. Use it only for development: others may read a process's environment."""
 
 
 def open_signer(where: Path | str, *, passphrase_file: Path | None = None, ask: Callable[[str], str] | None = None) -> Signer:
@@ -41,14 +41,14 @@ def open_signer(where: Path | str, *, passphrase_file: Path | None = None, ask: 
         keystore = json.loads(text)
     except ValueError as error:
         raise ConfigInvalid(f"{path}: neither a raw key nor a JSON keystore: {error}", hint="export it again") from error
-    whole = _passphrase(path, passphrase_file, ask)
-    first = (whole.splitlines() or [""])[0]
+    whole_text = _passphrase(path, passphrase_file, ask)
+    first_line = (whole_text.splitlines() or [""])[0]
     try:
-        return _decrypted(path, keystore, first)
+        return _decrypted(path, keystore, first_line)
     except Forbidden:
-        if first == whole:
+        if first_line == whole_text:
             raise
-    return _decrypted(path, keystore, whole)
+    return _decrypted(path, keystore, whole_text)
 
 
 def signer_of_environment() -> Signer | None:

@@ -1,7 +1,7 @@
 """Applies in one transaction the objects that an account writes in the same moment, if the registry accepts many.
 
-The registry is asked first which of them it refuses, so that these cost no gas. One that is refused after all (another writer was
-faster) has no event in the receipt, and takes no other with it.
+The registry is first asked which of them it would refuse, so that those cost no gas. An object that is refused after all (another
+writer was faster) has no event in the receipt, and does not make the others fail.
 
 Up to 64 objects share a transaction, and each succeeds or fails alone. A conflict on one object then delays no other.
 """
@@ -27,8 +27,9 @@ from veil.types import Generation, ObjectId
 OBJECTS_MAX = 64
 """How many objects one transaction carries at most.
 
-New ones with the longest envelopes take 4.5 million gas and 50 kilobytes: blocks have room for 15 million and more, pools take
-128 kilobytes. Where blocks are smaller or storage costs more (three times as much with EIP-8037), they go in halves.
+New ones with the longest envelopes take 4.5 million gas and 50 kilobytes: blocks have room for 15 million and more, and pools
+accept 128 kilobytes. Where blocks are smaller or storage costs more (three times as much with EIP-8037), a batch is split in
+halves.
 """
 
 log = logging.getLogger(__name__)
@@ -38,7 +39,7 @@ Key = tuple[int, ObjectId]
 
 @dataclass(frozen=True)
 class Application:
-    """Holds what ``applyObject`` takes, in its order."""
+    """Holds the arguments of ``applyObject``, in their order."""
 
     kind: int
     object_id: ObjectId
@@ -62,7 +63,7 @@ class Application:
 
 @dataclass(frozen=True, slots=True)
 class _Place:
-    """Says where the outcome of one object will be."""
+    """Says where one object's outcome will be: at ``index`` in the result of ``transaction``."""
 
     transaction: "asyncio.Task[list[Generation | VeilError]]"
     index: int
@@ -71,9 +72,9 @@ class _Place:
 class Applying:
     """Applies one account's objects in batches.
 
-    What comes while a transaction leaves is in the next one; no caller waits for another's to be mined.
+    Objects that arrive while a transaction is being sent go into the next one. No caller waits for another's to be mined.
 
-    ``ask`` gives what a call of the registry would give back now, ``send`` sends one
+    ``ask`` returns what a call of the registry would return now, and ``send`` sends a call
     (:meth:`veil.chain.transactions.sender.Sender.send`).
     """
 
@@ -95,11 +96,11 @@ class Applying:
     async def __call__(self, wanted: Application) -> Generation:
         """Applies the object, and returns its new generation.
 
-        Raises what the registry says of this object, or what became of the transaction.
+        Raises the registry's error for this object, or the error of the whole transaction.
         """
-        alone = wanted.call  # arguments that do not fit their types fail here, with nobody else
+        single_call = wanted.call  # arguments that do not fit their types fail here, before they can spoil a batch
         if not self.takes_many:
-            return _generation(await self._send(alone, lambda: None), wanted)
+            return _generation(await self._send(single_call, lambda: None), wanted)
         place = await self._batcher(wanted)
         outcome = (await asyncio.shield(place.transaction))[place.index]
         if isinstance(outcome, VeilError):
@@ -107,84 +108,92 @@ class Applying:
         return outcome
 
     async def in_order(self, wanted: Sequence[Application]) -> Generation:
-        """Applies one object's generations, each made of the one before, and returns the last.
+        """Applies successive generations of one object, and returns the last.
 
-        A transaction carries OBJECTS_MAX: readers see the last of each. Raises what the registry says of the first that it
-        refuses.
+        One transaction carries up to OBJECTS_MAX of them, and readers see the last of each. Raises the registry's error for the
+        first generation that it refuses.
         """
         generation = Generation(0)
         for first in range(0, len(wanted), OBJECTS_MAX):
             chunk = wanted[first : first + OBJECTS_MAX]
             (answers,) = abi_decode(["bytes[]"], await self._ask(_call(chunk)))
-            for one, data in zip(chunk, answers, strict=True):
+            for application, data in zip(chunk, answers, strict=True):
                 if data:
-                    raise reverts.from_data(data, one.call)
+                    raise reverts.from_data(data, application.call)
             receipt = await self._send(_call(chunk), lambda: None)
             applied = _events(receipt)
             if len(applied) != len(chunk):
-                raise _overtaken(chunk[0], receipt)
+                raise _overtaken_error(chunk[0], receipt)
             generation = applied[-1].generation
         return generation
 
     async def _leave(self, wanted: Sequence[Application]) -> list[_Place]:
-        """Begins the objects' transactions, and returns when these are on their way."""
+        """Starts the objects' transactions, and returns once they are sent."""
         places: dict[int, _Place] = {}
-        for indices in _each_once(wanted):
-            left = asyncio.Event()
-            carried = [wanted[index] for index in indices]
-            transaction = self._under_way.start(self._carry(carried, left), name=f"apply {len(carried)} objects")
-            await left.wait()
+        for indices in _group_without_repeats(wanted):
+            sent = asyncio.Event()
+            batch = [wanted[index] for index in indices]
+            transaction = self._under_way.start(self._carry(batch, sent), name=f"apply {len(batch)} objects")
+            await sent.wait()
             places |= {index: _Place(transaction, place) for place, index in enumerate(indices)}
         return [places[index] for index in range(len(wanted))]
 
-    async def _carry(self, wanted: Sequence[Application], left: asyncio.Event) -> list[Generation | VeilError]:
+    async def _carry(self, wanted: Sequence[Application], sent: asyncio.Event) -> list[Generation | VeilError]:
         """Sends one transaction, and returns what became of each object."""
         try:
             if len(wanted) == 1:
-                return [_generation(await self._send(wanted[0].call, left.set), wanted[0])]
-            return await self._carry_many(wanted, left)
+                return [_generation(await self._send(wanted[0].call, sent.set), wanted[0])]
+            return await self._apply_or_split(wanted, sent)
         except VeilError as error:
             return [error] * len(wanted)
-        except asyncio.CancelledError:  # by close() alone
+        except asyncio.CancelledError:  # only close() cancels
             return [closed()] * len(wanted)
         finally:
-            left.set()
+            sent.set()
 
-    async def _carry_many(self, wanted: Sequence[Application], left: asyncio.Event) -> list[Generation | VeilError]:
+    async def _apply_or_split(self, wanted: Sequence[Application], sent: asyncio.Event) -> list[Generation | VeilError]:
         try:
-            return await self._carry_together(wanted, left)
-        except VeilError as error:  # of the transaction; an object's own is among its refusals
+            return await self._apply_together(wanted, sent)
+        except VeilError as error:  # an error of the whole transaction; an object's own error is returned, not raised
             if not _is_out_of_gas(error):
                 raise
             half = len(wanted) // 2
             first = await self._carry(wanted[:half], asyncio.Event())
             if (task := asyncio.current_task()) is not None and task.cancelling():  # close() came during the first half
                 return [*first, *(closed() for _ in wanted[half:])]
-            return [*first, *await self._carry(wanted[half:], left)]
+            return [*first, *await self._carry(wanted[half:], sent)]
 
-    async def _carry_together(self, wanted: Sequence[Application], left: asyncio.Event) -> list[Generation | VeilError]:
+    async def _apply_together(self, wanted: Sequence[Application], handed_over: asyncio.Event) -> list[Generation | VeilError]:
         refused = await self._refusals(wanted)
-        sent = [one for one in wanted if one.key not in refused]
+        accepted = [application for application in wanted if application.key not in refused]
         applied: dict[Key, Generation] = {}
-        if sent:
-            receipt = await self._send(_call(sent), left.set)
+        if accepted:
+            receipt = await self._send(_call(accepted), handed_over.set)
             applied = _applied(receipt)
-            refused |= await self._late_refusals([one for one in sent if one.key not in applied], receipt)
-        return [refused.get(one.key) or applied[one.key] for one in wanted]
+            refused |= await self._late_refusals(
+                [application for application in accepted if application.key not in applied], receipt
+            )
+        return [refused.get(application.key) or applied[application.key] for application in wanted]
 
     async def _refusals(self, wanted: Sequence[Application]) -> dict[Key, VeilError]:
-        """Returns why the registry would not apply some of them now."""
+        """Returns the error for each object that the registry would refuse now."""
         (answers,) = abi_decode(["bytes[]"], await self._ask(_call(wanted)))
-        return {one.key: reverts.from_data(data, one.call) for one, data in zip(wanted, answers, strict=True) if data}
+        return {
+            application.key: reverts.from_data(data, application.call)
+            for application, data in zip(wanted, answers, strict=True)
+            if data
+        }
 
     async def _late_refusals(self, missing: Sequence[Application], receipt: SentReceipt) -> dict[Key, VeilError]:
-        """Returns why some were refused in a transaction that was to apply them."""
+        """Returns the error for each object that a mined transaction was to apply and did not."""
         refused: dict[Key, VeilError] = {}
         try:
             refused = await self._refusals(missing) if missing else {}
         except VeilError as error:
             log.warning("the registry refused %d objects, and cannot be asked why: %s", len(missing), error.message)
-        return {one.key: refused.get(one.key) or _overtaken(one, receipt) for one in missing}
+        return {
+            application.key: refused.get(application.key) or _overtaken_error(application, receipt) for application in missing
+        }
 
 
 def _is_out_of_gas(error: VeilError) -> bool:
@@ -192,25 +201,25 @@ def _is_out_of_gas(error: VeilError) -> bool:
     return isinstance(error, LimitExceeded | reverts.BareRevert)
 
 
-def _overtaken(wanted: Application, receipt: SentReceipt) -> Conflict:
+def _overtaken_error(wanted: Application, receipt: SentReceipt) -> Conflict:
     return Conflict.overtaken(
         f"object {wanted.object_id.hex()} was refused in transaction 0x{receipt.tx_hash.hex()}",
         hint="another transaction came first: read the current state, then try again",
     )
 
 
-def _each_once(wanted: Sequence[Application]) -> list[list[int]]:
-    """Returns the indices that go into one transaction each.
+def _group_without_repeats(wanted: Sequence[Application]) -> list[list[int]]:
+    """Groups the indices of ``wanted`` into transactions.
 
-    No object is in one twice: its events would not tell which was applied.
+    No transaction has an object twice, because its events would not tell which of the two was applied.
     """
     transactions: list[list[int]] = []
     times = Counter[Key]()
-    for index, one in enumerate(wanted):
-        if times[one.key] == len(transactions):
+    for index, application in enumerate(wanted):
+        if times[application.key] == len(transactions):
             transactions.append([])
-        transactions[times[one.key]].append(index)
-        times[one.key] += 1
+        transactions[times[application.key]].append(index)
+        times[application.key] += 1
     return transactions
 
 
@@ -220,7 +229,7 @@ def no_objects() -> bytes:
 
 
 def _call(wanted: Sequence[Application]) -> bytes:
-    return calldata("applyObjects", [one.arguments for one in wanted])
+    return calldata("applyObjects", [application.arguments for application in wanted])
 
 
 def _applied(receipt: SentReceipt) -> dict[Key, Generation]:

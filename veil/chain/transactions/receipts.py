@@ -34,11 +34,11 @@ class SentReceipt:
 
     @classmethod
     def of(cls, receipt: RpcReceipt) -> "SentReceipt":
-        made = receipt.contract_address
+        created_address = receipt.contract_address
         return cls(
             bytes.fromhex(receipt.transaction_hash[2:]),
             int(receipt.block_number, 16),
             int(receipt.gas_used, 16),
-            Address(to_checksum_address(made)) if made else None,
+            Address(to_checksum_address(created_address)) if created_address else None,
             tuple(map(logs.parse, receipt.logs)),
         )

@@ -1,8 +1,8 @@
 """Signs through a server that speaks JSON-RPC, as web3signer, clef and geth's own accounts do.
 
-They have two names for signing a transaction and three for signing typed data; geth's accounts sign no typed data at all, so
-that a node with one of them cannot accuse a dead node, which it says when it starts. What a server gives back is checked: one
-that signs with another key, or something else than it was asked to, is refused before anything is sent.
+Servers have two method names for signing a transaction, and three for signing typed data. geth's accounts sign no typed data at
+all, so a node with such an account cannot accuse a dead node, and warns of that when it starts. Every answer is checked: a
+signature by another key, or over something else than was asked, is refused before anything is sent.
 """
 
 import logging
@@ -22,7 +22,7 @@ from veil.types import Address
 logger = logging.getLogger(__name__)
 
 SIGN_DEADLINE_S = 10.0
-"""How long one signature may take: a person who has to agree to each is too slow."""
+"""How long one signature may take. That is too short for a person who has to approve each."""
 
 _TRANSACTION = ("eth_signTransaction", "account_signTransaction")
 _TYPED = ("eth_signTypedData", "eth_signTypedData_v4", "account_signTypedData")
@@ -32,7 +32,7 @@ _SIGNED_FIELDS = ("chainId", "data", "gas", "gasPrice", "maxFeePerGas", "maxPrio
 _LEGACY_FIELDS = ("nonce", "gasPrice", "gas", "to", "value", "data")
 
 LEGACY_V = 35
-"""What a transaction with one price adds to the signature's v and twice the chain's id (EIP-155)."""
+"""The v of a transaction with one gas price is this, plus twice the chain's id, plus the signature's parity (EIP-155)."""
 
 METHOD_NOT_FOUND = -32601
 
@@ -45,8 +45,8 @@ _TRIAL: dict[str, Any] = {
 """This message is good only as a trial: no contract knows it."""
 
 
-class _Filled(msgspec.Struct):
-    """Holds what some servers give instead of the raw bytes alone."""
+class _SignedObject(msgspec.Struct):
+    """Holds the object that some servers return instead of the raw bytes alone."""
 
     raw: str
 
@@ -58,7 +58,7 @@ class RemoteSigner:
         self.address = address
         self._rpc = Rpc(url, deadline_s=SIGN_DEADLINE_S)
         self._method: dict[tuple[str, ...], tuple[str]] = {}
-        """Which of several names the server knows, once it has signed."""
+        """Remembers which of several method names the server knows, once it has signed with it."""
 
     async def check(self) -> None:
         """Warns if the server signs no typed data. Raises ChainUnavailable, SignatureInvalid."""
@@ -75,8 +75,8 @@ class RemoteSigner:
 
     async def sign_transaction(self, transaction: dict[str, Any]) -> bytes:
         """Returns the raw transaction that the server signed, once it is checked. Raises ChainUnavailable, SignatureInvalid."""
-        asked = {name: _quantity(value) for name, value in transaction.items() if name not in ("type", "from")}
-        answer = await self._ask_any(_TRANSACTION, {**asked, "from": self.address})
+        fields = {name: _quantity(value) for name, value in transaction.items() if name not in ("type", "from")}
+        answer = await self._ask_any(_TRANSACTION, {**fields, "from": self.address})
         raw = bytes(HexBytes(answer))
         self._check(raw, transaction)
         return raw
@@ -86,15 +86,18 @@ class RemoteSigner:
         answer = await self._ask_any(_TYPED, self.address, _jsonable(message))
         signature = bytes(HexBytes(answer))
         try:
-            by = Account.recover_message(encode_typed_data(full_message=message), signature=signature)
+            signer = Account.recover_message(encode_typed_data(full_message=message), signature=signature)
         except Exception as error:
             raise SignatureInvalid(f"{self._rpc.name} gave no signature", hint="see the signing server's log") from error
-        if by.lower() != self.address.lower():
-            raise SignatureInvalid(f"{self._rpc.name} signed as {by}, not as {self.address}", hint="check the server's keys")
+        if signer.lower() != self.address.lower():
+            raise SignatureInvalid(f"{self._rpc.name} signed as {signer}, not as {self.address}", hint="check the server's keys")
         return signature
 
     async def _ask_any(self, methods: tuple[str, ...], *params: Any) -> str:
-        """Returns the answer of the first method that the server has. Raises as :meth:`_ask`: a reason before an unknown name."""
+        """Returns the answer of the first method that the server has.
+
+        Raises as :meth:`_ask` does, and prefers a real refusal to an "unknown method".
+        """
         refusals = []
         for method in self._method.get(methods, methods):
             try:
@@ -108,7 +111,7 @@ class RemoteSigner:
 
     async def _ask(self, method: str, *params: Any) -> str:
         try:
-            found = await self._rpc.call(str | _Filled, method, *params)  # type: ignore[arg-type]
+            answer = await self._rpc.call(str | _SignedObject, method, *params)  # type: ignore[arg-type]
         except RpcRefused:
             raise
         except ChainUnavailable as error:
@@ -118,18 +121,19 @@ class RemoteSigner:
             ) from error
         finally:
             await self._rpc.close()
-        return found.raw if isinstance(found, _Filled) else str(found)
+        return answer.raw if isinstance(answer, _SignedObject) else str(answer)
 
     def _check(self, raw: bytes, transaction: dict[str, Any]) -> None:
         try:
-            by = Account.recover_transaction(raw)
+            signer = Account.recover_transaction(raw)
             fields = _fields(raw)
         except Exception as error:
             raise SignatureInvalid(f"{self._rpc.name} gave no signed transaction", hint="see the server's log") from error
         changed = [name for name in _SIGNED_FIELDS if _number(fields.get(name)) != _number(transaction.get(name))]
-        if by.lower() != self.address.lower() or changed:
+        if signer.lower() != self.address.lower() or changed:
             raise SignatureInvalid(
-                f"{self._rpc.name} signed as {by}, with {', '.join(changed) or 'nothing'} changed", hint="check the server's keys"
+                f"{self._rpc.name} signed as {signer}, with {', '.join(changed) or 'nothing'} changed",
+                hint="check the server's keys",
             )
 
 
@@ -140,12 +144,12 @@ def _is_unknown(error: RpcRefused) -> bool:
 
 def _fields(raw: bytes) -> dict[str, Any]:
     """Returns the fields of a signed transaction of either kind."""
-    if raw[0] < 0xC0:  # a list begins there, and a typed transaction with its type
+    if raw[0] < 0xC0:  # an RLP list begins with 0xC0 or more, and a typed transaction with its type
         return dict(TypedTransaction.from_bytes(HexBytes(raw)).as_dict())
     *values, v, _, _ = rlp.decode(raw)
-    found = dict(zip(_LEGACY_FIELDS, values, strict=True))
-    numbers = {name: int.from_bytes(value, "big") for name, value in found.items() if name not in ("to", "data")}
-    return found | numbers | {"chainId": (int.from_bytes(v, "big") - LEGACY_V) // 2}
+    fields = dict(zip(_LEGACY_FIELDS, values, strict=True))
+    numbers = {name: int.from_bytes(value, "big") for name, value in fields.items() if name not in ("to", "data")}
+    return fields | numbers | {"chainId": (int.from_bytes(v, "big") - LEGACY_V) // 2}
 
 
 def remote(where: str) -> RemoteSigner:
@@ -163,7 +167,7 @@ def _quantity(value: Any) -> Any:
 
 
 def _number(value: Any) -> Any:
-    """Returns a field in a form in which both sides' are equal: bytes of what may be text, numbers as they are."""
+    """Returns a field in a form that can be compared: hexadecimal text as bytes, and numbers as they are."""
     if value is None:
         return b""
     if isinstance(value, str):

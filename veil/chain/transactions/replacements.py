@@ -1,11 +1,11 @@
-"""Replaces what keeps an account's transactions from being mined: blocks take them only in the order of their nonces.
+"""Replaces what keeps an account's transactions from being mined: blocks accept them only in the order of their nonces.
 
-A transaction of this process is signed again with higher fees, also after its caller has left. An unknown one (of another
-program, or from before a restart) and an unused nonce give way to a filler: a transfer of nothing to the account itself. What an
-endpoint says of an unknown transaction is never signed.
+A transaction of this process is signed again with higher fees, even after its caller has stopped waiting. An unknown one (of
+another program, or from before a restart) and an unused nonce give way to a filler: a transfer of nothing to the account itself.
+What an endpoint says of an unknown transaction is never signed.
 
-Fees rise every 15 s: four times, and after that whenever they are below the chain's price. A transaction that has timed out is
-raised while others wait behind it, and counts as unknown if the ceiling, the balance or the pool prevents that.
+Fees rise every 15 s: four times, and after that whenever they are below the chain's price. The fees of a transaction that has
+timed out are raised while others wait behind it, and it counts as unknown if the ceiling, the balance or the pool prevents that.
 """
 
 import logging
@@ -31,10 +31,10 @@ UNKNOWN_PATIENCE = 2
 """An unknown transaction gets this many times as long as one of this process: its own sender may still replace it."""
 
 UNAWAITED_MAX = 256
-"""How many transactions are remembered after their callers left, lowest nonces first."""
+"""How many transactions are remembered after their callers stopped waiting, lowest nonces first."""
 
 GAS_FOR_NOTHING = 21_000
-"""What a transaction costs that does nothing."""
+"""How much gas a transaction needs that does nothing."""
 
 
 class Replacements:
@@ -47,9 +47,9 @@ class Replacements:
         self._after_s = after_s
         self._unawaited: dict[int, Flight] = {}
         self._seen = (0, 0.0)
-        """All nonces below this one have been in the pool since that time."""
+        """Holds a nonce and a time: all nonces below that nonce have been in the pool since then."""
         self._lowest = (-1, 0)
-        """This nonce has been the next to be mined since that block."""
+        """Holds a nonce and a block: that nonce has been the next to be mined since that block."""
 
     def adopt(self, flight: Flight) -> None:
         """Remembers a transaction that no caller waits for, in case later ones wait behind it."""
@@ -65,7 +65,7 @@ class Replacements:
         return flight.sent_s + self._after_s < self._clock.monotonic_s()
 
     async def raise_fees(self, flight: Flight) -> bool:
-        """Sends it again with higher fees, where that may help. False if the pool, the balance or the ceiling forbids it."""
+        """Sends the transaction again with higher fees, if that may help. False if the pool, balance or ceiling forbids it."""
         price = (await self._batches.market()).price
         flight.sent_s = self._clock.monotonic_s()
         if len(flight.versions) > REPLACEMENTS_MAX and not price.is_above(flight.fees):
@@ -86,7 +86,7 @@ class Replacements:
         return True
 
     async def clear(self, nonces: range) -> None:
-        """Helps on the pool's transactions with these nonces. The first is the next to be mined, and no caller waits for any."""
+        """Unsticks the pool's transactions with these nonces. The first is the next to be mined, and no caller waits for any."""
         self._unawaited = {nonce: flight for nonce, flight in self._unawaited.items() if nonce >= nonces.start}
         if not nonces:
             return
@@ -96,7 +96,7 @@ class Replacements:
             if nonce not in nonces or not self.is_due(flight):
                 continue
             if not await self._batches.is_known(flight) or not await self.raise_fees(flight):
-                self.forget(nonce)  # another may have its place, or a filler is all that the account may pay for
+                self.forget(nonce)  # another may have taken its nonce, or the account can pay only for a filler
         if nonces.start not in self._unawaited:
             await self._outbid(nonces.start, await self._batches.market())
 
@@ -126,9 +126,9 @@ class Replacements:
 
     async def _send_filler(self, nonce: int, offers: Sequence[Fees]) -> bool:
         """True if the pool accepts one of the offers, which are tried in their order."""
-        nothing = TransactionRequest(self._signer.address, self._signer.address, b"", gas=GAS_FOR_NOTHING)
+        request = TransactionRequest(self._signer.address, self._signer.address, b"", gas=GAS_FOR_NOTHING)
         for fees in offers:
-            filler = await self._batches.sign(nothing, nonce, fees)
+            filler = await self._batches.sign(request, nonce, fees)
             try:
                 await self._batches.hand_over(filler)
             except NotTaken:

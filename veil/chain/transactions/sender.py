@@ -1,10 +1,9 @@
 """Sends one account's transactions, and follows each to its receipt.
 
-They leave as :mod:`veil.chain.transactions.sending` says; a transaction that loses a race for a nonce takes the next one.
-While one waits the sender looks what became of it: another transaction used the nonce (then it is sent with a new one), the pool
-forgot it (the same again), it stays there or waits behind another (:mod:`veil.chain.transactions.replacements`).
-Where the pool accepts one transaction at a time, the others wait here for their turn. geth may instead answer as if it
-had them all: then they count as forgotten, and get in one by one.
+They are sent as :mod:`veil.chain.transactions.sending` describes; a transaction that loses a race for a nonce takes the next one.
+While a transaction waits, the sender checks what became of it. If another transaction used its nonce, it is sent with a new one.
+If the pool forgot it, it is sent again. If it stays in the pool or waits behind another,
+:mod:`veil.chain.transactions.replacements` helps.
 """
 
 import asyncio
@@ -31,7 +30,7 @@ from veil.types import Address, Clock, SystemClock
 logger = logging.getLogger(__name__)
 
 DEADLINE_S = 60.0
-"""How long a transaction may take to be mined, from when it left or the one before it was mined."""
+"""How long a transaction may take to be mined, from when it was sent or the one before it was mined."""
 
 REPLACE_AFTER_S = 15.0
 """How long one version of a transaction is waited for before it is replaced: a slot of 12 s, and time to hear of it."""
@@ -52,7 +51,7 @@ CHECK_EVERY_S = 2.0
 """How often a waiting transaction is looked for in the pool."""
 
 LOOKED_AFTER = 32
-"""How many of the waiting transactions are looked after, lowest nonces first: the others cannot be mined before those."""
+"""How many of the waiting transactions are checked, lowest nonces first: the others cannot be mined before those."""
 
 
 async def _no_standstill() -> Standstill | None:
@@ -60,7 +59,7 @@ async def _no_standstill() -> Standstill | None:
 
 
 class Sender:
-    """Sends the transactions of one key. A process needs one; several work too, they only race."""
+    """Sends the transactions of one key. A process needs one sender; several work too, but they race for nonces."""
 
     def __init__(
         self,
@@ -81,15 +80,15 @@ class Sender:
         self._batches = TransactionBatches(endpoints, signer, self._clock, fee_max_wei)
         self._replacements = Replacements(self._batches, signer, self._clock, after_s=replace_after_s)
         self._turn = asyncio.Lock()
-        """Is held by the next transaction to leave, while the pool accepts one at a time."""
+        """The next transaction to be sent holds this lock, while the pool accepts only one at a time."""
         self._receipts = Batcher(self._read_receipts, most=2 * LOOKED_AFTER, name="read receipts")
         self._waiting: list[int] = []
-        """Holds the nonces of what is on its way, in their order."""
+        """Holds the nonces of the transactions that callers wait for, in ascending order."""
         self._landed_s = float("-inf")
         """When a waiting transaction, or one before it, was last mined."""
         self._closed = False
         self.ask_standstill: Callable[[], Awaitable[Standstill | None]] = _no_standstill
-        """While this returns a standstill, no transaction leaves, and no caller waits for one that has left."""
+        """While this returns a standstill, no transaction is sent, and no caller waits for one that was sent."""
 
     @property
     def is_waiting(self) -> bool:
@@ -103,12 +102,12 @@ class Sender:
 
     async def send_empty(self) -> None:
         """Hands over a transaction that changes nothing, also during a standstill, and does not wait for it."""
-        nothing = TransactionRequest(self._signer.address, self._signer.address, b"", gas=GAS_FOR_NOTHING)
+        request = TransactionRequest(self._signer.address, self._signer.address, b"", gas=GAS_FOR_NOTHING)
         with contextlib.suppress(OneAtATime):
-            self._replacements.adopt(await self._batches.send(nothing))
+            self._replacements.adopt(await self._batches.send(request))
 
     async def tend_pool(self) -> bool:
-        """True if the pool has a transaction of this account. Raises its fees if no caller does: they may be why it waits."""
+        """True if the pool has a transaction of this account. If no caller waits, raises its fees: they may be too low."""
         used, free = await self._nonces()
         if not self._waiting:
             await self._replacements.clear(range(used, free))
@@ -136,9 +135,10 @@ class Sender:
         """Sends a transaction, and returns its receipt once it is mined and has succeeded.
 
         Raises the contract's error (:mod:`veil.chain.reverts`), ChainUnavailable, ChainStands, Refused (no ether, or too
-        expensive), and DeadlineExceeded, after which alone it may still be mined. ``left`` is called when the endpoint has it.
+        expensive), and DeadlineExceeded. Only after DeadlineExceeded may the transaction still be mined. ``left`` is called once
+        the endpoint has it.
         """
-        request, fixed = TransactionRequest(self._signer.address, to, data, value_wei, gas), gas is not None
+        request, is_gas_fixed = TransactionRequest(self._signer.address, to, data, value_wei, gas), gas is not None
         for _ in range(NONCE_ATTEMPTS):
             await self.require_blocks()
             flight = await self._leave(request)
@@ -148,10 +148,10 @@ class Sender:
                 continue
             if int(receipt.status, 16) == 1:
                 return SentReceipt.of(receipt)
-            if not fixed and int(receipt.gas_used, 16) >= flight.gas * OUT_OF_GAS_SHARE:
-                request, fixed = TransactionRequest(request.sender, to, data, value_wei, with_margin(flight.gas, 2)), True
+            if not is_gas_fixed and int(receipt.gas_used, 16) >= flight.gas * OUT_OF_GAS_SHARE:
+                request, is_gas_fixed = TransactionRequest(request.sender, to, data, value_wei, with_margin(flight.gas, 2)), True
                 continue
-            raise await self._why(request, receipt)
+            raise await self._revert_reason(request, receipt)
         raise ChainUnavailable(
             f"{self._signer.address}: {NONCE_ATTEMPTS} transactions in a row lost their nonce or their gas",
             hint="is another program sending with the same key all the time?",
@@ -163,18 +163,18 @@ class Sender:
             with contextlib.suppress(OneAtATime):
                 return await self._batches.send(request)
         async with self._turn:
-            return await self._leave_alone(request, begun_s)
+            return await self._submit_when_pool_empty(request, begun_s)
 
-    async def _leave_alone(self, request: TransactionRequest, begun_s: float) -> Flight:
+    async def _submit_when_pool_empty(self, request: TransactionRequest, begun_s: float) -> Flight:
         """Hands the transaction over once the pool has no other of this account."""
-        pause, checked = POLL_FIRST_S, begun_s
+        pause, checked_s = POLL_FIRST_S, begun_s
         while (now := self._clock.monotonic_s()) <= max(begun_s, self._landed_s) + self._deadline_s:
             used, free = await self._nonces()
             if used >= free:
                 with contextlib.suppress(OneAtATime):
                     return await self._batches.send(request)
-            elif not self._waiting and checked + self._check_every_s < now:
-                checked = now
+            elif not self._waiting and checked_s + self._check_every_s < now:
+                checked_s = now
                 await self._replacements.clear(range(used, free))
             await asyncio.sleep(pause)
             pause = min(pause * POLL_GROWTH, POLL_LAST_S)
@@ -207,27 +207,27 @@ class Sender:
         return receipt
 
     async def _watch(self, flight: Flight) -> RpcReceipt | None:
-        pause, left_s = POLL_FIRST_S, self._clock.monotonic_s()
-        checked = asked = left_s
+        pause, sent_s = POLL_FIRST_S, self._clock.monotonic_s()
+        checked_s = asked_s = sent_s
         while True:
             await asyncio.sleep(pause)
             pause = min(pause * POLL_GROWTH, POLL_LAST_S)
-            deadline = max(left_s, self._landed_s) + self._deadline_s
-            now, first = self._clock.monotonic_s(), self._is_among_the_first(flight)
-            with self._patience():
-                receipt = await self._mined(flight) if first else None
+            deadline = max(sent_s, self._landed_s) + self._deadline_s
+            now, is_in_front = self._clock.monotonic_s(), self._is_among_the_first(flight)
+            with self._ignoring_outages():
+                receipt = await self._find_receipt(flight) if is_in_front else None
                 if receipt is not None:
                     return receipt
-                if first and checked + self._check_every_s < now <= deadline:
-                    checked = now
+                if is_in_front and checked_s + self._check_every_s < now <= deadline:
+                    checked_s = now
                     if not await self._can_be_mined(flight):
-                        receipt = await self._settled(flight)
+                        receipt = await self._receipt_with_retries(flight)
                         if receipt is not None or not await self._batches.is_known(flight):
                             return receipt
-                if first and now <= deadline and self._replacements.is_due(flight):
+                if is_in_front and now <= deadline and self._replacements.is_due(flight):
                     await self._replacements.raise_fees(flight)
-            if asked + self._check_every_s < now:
-                asked = now
+            if asked_s + self._check_every_s < now:
+                asked_s = now
                 if (standstill := await self.ask_standstill()) is not None:
                     raise DeadlineExceeded(f"transaction {flight.hash} was sent, and {standstill}", hint=MAY_BE_MINED)
             if now > deadline:
@@ -237,8 +237,8 @@ class Sender:
                 )
 
     @contextlib.contextmanager
-    def _patience(self) -> Iterator[None]:
-        """An endpoint that fails says nothing about a transaction that was sent: it is looked for again."""
+    def _ignoring_outages(self) -> Iterator[None]:
+        """Logs and ignores a failure of the endpoint, which says nothing about a sent transaction. The caller polls again."""
         try:
             yield
         except ChainUnavailable as error:
@@ -249,19 +249,19 @@ class Sender:
     def _is_among_the_first(self, flight: Flight) -> bool:
         return bisect.bisect_left(self._waiting, flight.nonce) < LOOKED_AFTER
 
-    async def _settled(self, flight: Flight) -> RpcReceipt | None:
-        """Returns the receipt once its nonce is used.
+    async def _receipt_with_retries(self, flight: Flight) -> RpcReceipt | None:
+        """Returns the receipt of a transaction whose nonce is used, or None if there is none after RECEIPT_LOOKS attempts.
 
-        Nodes count a nonce before they know the receipt: it is looked for again.
+        A chain's nodes count a nonce before they know the receipt, which is why this asks several times.
         """
         for look in range(RECEIPT_LOOKS):
-            receipt = await self._mined(flight)
+            receipt = await self._find_receipt(flight)
             if receipt is not None:
                 return receipt
             await asyncio.sleep(POLL_LAST_S * look)
         return None
 
-    async def _mined(self, flight: Flight) -> RpcReceipt | None:
+    async def _find_receipt(self, flight: Flight) -> RpcReceipt | None:
         receipts = await asyncio.gather(*(self._receipts(tx_hash) for tx_hash in flight.hashes))
         return next((receipt for receipt in receipts if receipt is not None), None)
 
@@ -272,10 +272,10 @@ class Sender:
         """
 
         async def read(rpc: Rpc) -> list[RpcReceipt | Exception | None]:
-            asked = (("eth_getTransactionReceipt", ["0x" + tx_hash.hex()]) for tx_hash in hashes)
-            *answers, newest = await rpc.batch([*asked, ("eth_blockNumber", [])])
+            calls = (("eth_getTransactionReceipt", ["0x" + tx_hash.hex()]) for tx_hash in hashes)
+            *answers, newest = await rpc.batch([*calls, ("eth_blockNumber", [])])
             head, receipts = int(newest.value(str), 16), (answer.optional(RpcReceipt) for answer in answers)
-            return [one if one is not None and int(one.block_number, 16) <= head else None for one in receipts]
+            return [receipt if receipt is not None and int(receipt.block_number, 16) <= head else None for receipt in receipts]
 
         return await reach(self.endpoints, read)
 
@@ -306,7 +306,7 @@ class Sender:
         return True
 
     async def _clear_before(self, flight: Flight, used: int, free: int) -> None:
-        """Helps on what the pool has before the first waiting transaction, whose time begins anew when one of those is mined."""
+        """Unsticks the pool's transactions before the first waiting one. Its deadline restarts when one of those is mined."""
         if flight.used_seen is not None and used > flight.used_seen:
             self._landed_s = self._clock.monotonic_s()
         flight.used_seen = max(used, flight.used_seen or 0)
@@ -316,15 +316,16 @@ class Sender:
         """Returns the first nonce that no block has, and the first that the pool does not have either."""
 
         async def read(rpc: Rpc) -> tuple[int, int]:
-            asked = [("eth_getTransactionCount", [self._signer.address, block]) for block in ("latest", "pending")]
-            used, free = await rpc.batch(asked)
+            calls = [("eth_getTransactionCount", [self._signer.address, block]) for block in ("latest", "pending")]
+            used, free = await rpc.batch(calls)
             return int(used.value(str), 16), int(free.value(str), 16)
 
         return await reach(self.endpoints, read)
 
-    async def _why(self, request: TransactionRequest, receipt: RpcReceipt) -> VeilError:
-        """Returns why a mined transaction reverted, by asking for it again on top of its block, or of the newest where that is
-        gone.
+    async def _revert_reason(self, request: TransactionRequest, receipt: RpcReceipt) -> VeilError:
+        """Returns why a mined transaction reverted.
+
+        It simulates the call again on top of its block, or on the newest block if that state is gone.
         """
         for block in (receipt.block_number, "latest"):
             try:

@@ -1,9 +1,10 @@
 """Estimates, signs and broadcasts a batch of transactions: those that one account submits at the same moment.
 
-Two requests, however many transactions: one asks what each of them needs of gas, which nonce is free and what a block costs,
-the other hands over all that were signed. What the contract refuses shows at the estimate, before a nonce is taken. The nonce
-is read anew each time: a cached one goes wrong when a reorg takes transactions back or another process uses the key. Servers
-behind one name do not know each other's transactions at once, so that nonces that were just used are left out all the same.
+A batch takes two requests, however many transactions it has. The first asks how much gas each needs, which nonce is free and what
+gas costs. The second hands over all that were signed. A refusal by the contract shows at the estimate, before a nonce is taken.
+The nonce is read again each time: a cached one goes wrong when a reorg undoes transactions or another process uses the key.
+Servers behind one name do not know each other's transactions at once, so nonces that were just used are skipped even if an
+endpoint calls them free.
 """
 
 import logging
@@ -28,10 +29,10 @@ from veil.types import Clock
 logger = logging.getLogger(__name__)
 
 NONCE_ATTEMPTS = 16
-"""How often a transaction is signed anew because another took its nonce, or because it offered too little."""
+"""How often a transaction is signed again because another took its nonce, or because it offered too little."""
 
 ATTEMPT_PAUSE_MAX_S = 2.0
-"""The first pauses between attempts are of milliseconds; all of them together are longer than a slot of 12 s."""
+"""The pauses between attempts grow from milliseconds to this. Together they are longer than a slot of 12 s."""
 
 GAS_MARGIN = 1.3
 """The gas limit is this times the estimate: the state may have become more expensive (a slot that was set is empty again)."""
@@ -43,7 +44,7 @@ TOGETHER_MAX = 64
 """How many transactions one request holds: under a hundred kilobytes, and as many as pools keep waiting for one account."""
 
 NONCE_LAG_S = 3.0
-"""For how long a server may not know a transaction that another one of the same name took."""
+"""For how long a server may not know a transaction that another server behind the same name accepted."""
 
 FLOOR_TIP_WEI = 10**6
 """How much is offered at least once an endpoint wants a higher tip; each refusal doubles it, within a bound."""
@@ -65,14 +66,15 @@ class TransactionRequest:
     @property
     def call(self) -> dict[str, str]:
         """Returns the request as the endpoint accepts it."""
-        found = {"from": self.sender, "data": "0x" + self.data.hex(), "value": hex(self.value_wei)}
-        return found if self.to is None else found | {"to": self.to}
+        fields = {"from": self.sender, "data": "0x" + self.data.hex(), "value": hex(self.value_wei)}
+        return fields if self.to is None else fields | {"to": self.to}
 
 
 @dataclass(frozen=True, slots=True)
 class Market:
-    """Holds what the chain says before a transaction is signed: the next free nonce, what gas costs, the newest block's number,
-    and how much gas a block takes.
+    """Holds what the chain says before a transaction is signed.
+
+    That is the next free nonce, what gas costs, the newest block's number, and a block's gas limit.
     """
 
     nonce: int
@@ -93,7 +95,7 @@ class TransactionBatches:
         self._floor_wei = 0
         self._floor_until_s = 0.0
         self._used: dict[int, float] = {}
-        """Holds the nonces that are used, whatever an endpoint says, and until when that is believed."""
+        """Maps each nonce that counts as used, whatever an endpoint says, to the time until which it does."""
         self._batcher = Batcher(self._send_batch, most=TOGETHER_MAX, name="send transactions")
 
     async def close(self) -> None:
@@ -101,7 +103,7 @@ class TransactionBatches:
         await self._batcher.close()
 
     async def send(self, request: TransactionRequest) -> Flight:
-        """Signs a transaction and hands it over, or perhaps does: the endpoint may have left before it answered.
+        """Signs a transaction and hands it over. If the endpoint failed before it answered, it may not have the transaction.
 
         Raises OneAtATime, too.
         """
@@ -133,58 +135,58 @@ class TransactionBatches:
         return FeeCeiling(gas, self.fee_max_wei)
 
     def landed(self, nonce: int) -> None:
-        """Notes that the nonce's transaction is mined: now the chain says that it is used, and after a reorg that it is not."""
+        """Notes that the nonce's transaction is mined. From then on the chain says whether it is used, also after a reorg."""
         self._used.pop(nonce, None)
 
     async def _send_batch(self, requests: Sequence[TransactionRequest]) -> list[Flight | Exception]:
         limits, market = await self._prepare(requests)
         free = self._free(market.nonce, len(requests))
-        found: dict[int, Flight | Exception] = {}
+        outcomes: dict[int, Flight | Exception] = {}
         signed: dict[int, Flight] = {}
         for index, (request, limit) in enumerate(zip(requests, limits, strict=True)):
             if isinstance(limit, Exception):
-                found[index] = limit
+                outcomes[index] = limit
                 continue
             try:
                 fees = self.ceiling(limit).first(market.price)
                 signed[index] = await self.sign(replace(request, gas=limit), free[len(signed)], fees)
             except VeilError as error:
-                found[index] = error
+                outcomes[index] = error
         refusals = await self._hand_over(list(signed.values()))
         for (index, flight), refusal in zip(signed.items(), refusals, strict=True):
-            found[index] = refusal or flight
-        return [found[index] for index in range(len(requests))]
+            outcomes[index] = refusal or flight
+        return [outcomes[index] for index in range(len(requests))]
 
     def _free(self, first: int, count: int) -> list[int]:
-        """``count`` nonces from ``first`` on, without those that were just used."""
+        """Returns ``count`` nonces from ``first`` on, without those that were just used."""
         now = self._clock.monotonic_s()
         self._used = {nonce: until for nonce, until in self._used.items() if until > now}
         candidates = range(first, first + count + len(self._used))
         return [nonce for nonce in candidates if nonce not in self._used][:count]
 
     async def _prepare(self, requests: Sequence[TransactionRequest]) -> tuple[list[int | VeilError], Market]:
-        """Returns each one's gas limit, or why it is refused; and the market."""
-        unknown = [request for request in requests if request.gas is None]
+        """Returns each request's gas limit or the reason why it is refused, and the market."""
+        without_limit = [request for request in requests if request.gas is None]
 
         async def read(rpc: Rpc) -> tuple[list[int | VeilError], Market]:
-            calls = [*(("eth_estimateGas", [request.call]) for request in unknown), *self._market_calls()]
+            calls = [*(("eth_estimateGas", [request.call]) for request in without_limit), *self._market_calls()]
             answers = await rpc.batch(calls)
-            market = self._market_in(answers[len(unknown) :])
-            estimates = iter([await self._limit(rpc, *one, market) for one in zip(unknown, answers, strict=False)])
+            market = self._market_in(answers[len(without_limit) :])
+            estimates = iter([await self._gas_limit(rpc, *pair, market) for pair in zip(without_limit, answers, strict=False)])
             return [min(request.gas, market.block_gas) if request.gas else next(estimates) for request in requests], market
 
         return await reach(self._endpoints, read)
 
-    async def _limit(self, rpc: Rpc, request: TransactionRequest, answer: RpcAnswer, market: Market) -> int | VeilError:
-        """Returns the gas limit, or why the request is refused. Raises what is worth asking again."""
+    async def _gas_limit(self, rpc: Rpc, request: TransactionRequest, answer: RpcAnswer, market: Market) -> int | VeilError:
+        """Returns the gas limit, or why the request is refused. Raises if the endpoint is behind, so that it is asked again."""
         try:
             needed = _number(answer)
         except RpcRefused as error:
             if is_behind(error):
                 raise
-            meant = translated(error, request.data)
-            if meant is not error:
-                return meant
+            meaning = translated(error, request.data)
+            if meaning is not error:
+                return meaning
             balance = int(await rpc.call(str, "eth_getBalance", request.sender, "latest"), 16)
             cannot_pay = balance < request.value_wei or (not balance and market.price.wei)
             return poor(request.sender, balance, request.value_wei) if cannot_pay else error
@@ -204,13 +206,13 @@ class TransactionBatches:
         return await reach(self._endpoints, read)
 
     def _market_calls(self) -> list[Call]:
-        asked: list[Call] = [
+        calls: list[Call] = [
             ("eth_getTransactionCount", [self._signer.address, "pending"]),
             ("eth_getBlockByNumber", ["latest", False]),
             ("eth_maxPriorityFeePerGas", []),
             ("eth_gasPrice", []),
         ]
-        return asked if self._chain_id else [*asked, ("eth_chainId", [])]
+        return calls if self._chain_id else [*calls, ("eth_chainId", [])]
 
     def _market_in(self, answers: Sequence[RpcAnswer]) -> Market:
         nonce, newest, tip, price, *chain_id = answers
@@ -245,7 +247,7 @@ class TransactionBatches:
         return Flight(transaction, await self._signer.sign_transaction(transaction), self._clock.monotonic_s())
 
     async def hand_over(self, flight: Flight) -> None:
-        """Gives a signed transaction to the endpoint; the same one twice is no error.
+        """Gives a signed transaction to the endpoint; giving the same one twice is no error.
 
         Raises NotTaken.
         """
@@ -254,16 +256,16 @@ class TransactionBatches:
             raise refusal
 
     async def is_known(self, flight: Flight) -> bool:
-        """True if the endpoint has any version of it. Raises ChainUnavailable."""
+        """True if the endpoint has any version of the transaction. Raises ChainUnavailable."""
 
         async def read(rpc: Rpc) -> bool:
-            asked = [("eth_getTransactionByHash", ["0x" + tx_hash.hex()]) for tx_hash in flight.hashes]
-            return any(answer.optional(dict[str, Any]) for answer in await rpc.batch(asked))
+            calls = [("eth_getTransactionByHash", ["0x" + tx_hash.hex()]) for tx_hash in flight.hashes]
+            return any(answer.optional(dict[str, Any]) for answer in await rpc.batch(calls))
 
         return await reach(self._endpoints, read)
 
     async def _hand_over(self, flights: Sequence[Flight]) -> list[Exception | None]:
-        """Returns why each was not taken; None for those that were, or that may have been by an endpoint that left."""
+        """Returns why each transaction was refused; None if it was accepted, or may have been by an endpoint that then failed."""
         tries = 0
 
         async def send(rpc: Rpc) -> list[Exception | None]:
@@ -281,12 +283,12 @@ class TransactionBatches:
             ]
 
         try:
-            found = await reach(self._endpoints, send) if flights else []
+            refusals = await reach(self._endpoints, send) if flights else []
         except ChainUnavailable as error:
             logger.warning("it is unknown whether the endpoint accepted %d transactions: %s", len(flights), error.message)
-            found = [None] * len(flights)
-        self._learn(flights, found)
-        return found
+            refusals = [None] * len(flights)
+        self._learn(flights, refusals)
+        return refusals
 
     def _learn(self, flights: Sequence[Flight], refusals: Sequence[Exception | None]) -> None:
         """Notes which nonces are used now, and what the endpoint wants for its gas."""
@@ -300,7 +302,7 @@ class TransactionBatches:
 
 
 def with_margin(gas: int, factor: float) -> int:
-    """Returns a higher gas limit. A chain that has allowed more than TRANSACTION_GAS_MAX has no such bound."""
+    """Returns a higher gas limit. TRANSACTION_GAS_MAX bounds it, unless ``gas`` shows that the chain allows more."""
     more = int(gas * factor)
     return more if gas > TRANSACTION_GAS_MAX else min(more, TRANSACTION_GAS_MAX)
 
