@@ -49,9 +49,7 @@ class LogCursor:
         self.rpc = rpc
         self.registry = registry
         self.told_by_another = bool(known)
-        """True while the remembered blocks come from another endpoint or an earlier run, and this endpoint has not confirmed
-        them.
-        """
+        """True until this endpoint has confirmed the remembered blocks of another endpoint or an earlier run."""
         self.tip = tip
         self.head = head
         self.seen = _thin_out(

@@ -290,8 +290,7 @@ class Informer:
         return await self._handle_mismatch(cursor, target, head)
 
     async def _marks_if_unchanged(self, cursor: LogCursor, latest: Header) -> list[Header] | None:
-        """Returns the blocks to remember before ``latest`` if the registry is unchanged since the cursor; None if logs are
-        needed.
+        """Returns the blocks to remember before ``latest`` if the registry has not changed; None if logs are needed.
 
         This is tried once for a stretch of blocks, and not while a write is expected.
         """

@@ -252,8 +252,9 @@ def _retire(event: EpochActivated | EpochRetired, writer: Writer) -> None:
 
 
 def _apply_object(event: ObjectApplied, block: Block, writer: Writer) -> None:
-    """Writes an object's row. One that waits to be deleted keeps its envelope; one that is only scaled keeps its template
-    generation.
+    """Writes the row of an object.
+
+    An object that waits to be deleted keeps its envelope, and one that is only scaled keeps its template generation.
     """
     before = writer.object(event.kind, event.object_id)
     envelope = before.envelope if event.deleting and before and not event.envelope else event.envelope

@@ -131,29 +131,29 @@ class Applying:
         """Starts the objects' transactions, and returns once they are sent."""
         places: dict[int, _Place] = {}
         for indices in _group_without_repeats(wanted):
-            sent = asyncio.Event()
+            handed_over = asyncio.Event()
             batch = [wanted[index] for index in indices]
-            transaction = self._under_way.start(self._carry(batch, sent), name=f"apply {len(batch)} objects")
-            await sent.wait()
+            transaction = self._under_way.start(self._carry(batch, handed_over), name=f"apply {len(batch)} objects")
+            await handed_over.wait()
             places |= {index: _Place(transaction, place) for place, index in enumerate(indices)}
         return [places[index] for index in range(len(wanted))]
 
-    async def _carry(self, wanted: Sequence[Application], sent: asyncio.Event) -> list[Generation | VeilError]:
+    async def _carry(self, wanted: Sequence[Application], handed_over: asyncio.Event) -> list[Generation | VeilError]:
         """Sends one transaction, and returns what became of each object."""
         try:
             if len(wanted) == 1:
-                return [_generation(await self._send(wanted[0].call, sent.set), wanted[0])]
-            return await self._apply_or_split(wanted, sent)
+                return [_generation(await self._send(wanted[0].call, handed_over.set), wanted[0])]
+            return await self._apply_or_split(wanted, handed_over)
         except VeilError as error:
             return [error] * len(wanted)
         except asyncio.CancelledError:  # only close() cancels
             return [closed()] * len(wanted)
         finally:
-            sent.set()
+            handed_over.set()
 
-    async def _apply_or_split(self, wanted: Sequence[Application], sent: asyncio.Event) -> list[Generation | VeilError]:
+    async def _apply_or_split(self, wanted: Sequence[Application], handed_over: asyncio.Event) -> list[Generation | VeilError]:
         try:
-            return await self._apply_together(wanted, sent)
+            return await self._apply_together(wanted, handed_over)
         except VeilError as error:  # an error of the whole transaction; an object's own error is returned, not raised
             if not _is_out_of_gas(error):
                 raise
@@ -161,7 +161,7 @@ class Applying:
             first = await self._carry(wanted[:half], asyncio.Event())
             if (task := asyncio.current_task()) is not None and task.cancelling():  # close() came during the first half
                 return [*first, *(closed() for _ in wanted[half:])]
-            return [*first, *await self._carry(wanted[half:], sent)]
+            return [*first, *await self._carry(wanted[half:], handed_over)]
 
     async def _apply_together(self, wanted: Sequence[Application], handed_over: asyncio.Event) -> list[Generation | VeilError]:
         refused = await self._refusals(wanted)
