@@ -1,4 +1,4 @@
-"""The state channel: objects that count as soon as a majority of their namespace's home nodes has signed for them.
+"""Implements the state channel: a change counts as soon as a majority of its namespace's home nodes has signed for it.
 
 It is always on for clusters that stay on Ethereum itself; :mod:`veil.channel.standby` says what differs in a founded cluster.
 Nothing here runs unless the cluster's policy names a channel.

@@ -1,10 +1,11 @@
 """Records the heads of all ledgers on the chain, as one root every ten minutes. Any member sends it, and the others check.
 
-It keeps home nodes from showing an old state to somebody who was away: a ledger that ended later under an anchor is asked for
-until it is found. Any member can anchor junk, or an old state. So an anchor never replaces those before it: a node reads all that
-are new to it, up to LOOKED_AT_MAX, and anchors again when the newest one is not where the ledgers end.
+An anchor keeps home nodes from showing an old state to a node that was away: if an anchor names a later update of a ledger, the
+node asks the members for that ledger. Any member can anchor junk, or an old state. So an anchor never replaces those before it. A
+node reads all that are new to it, up to LOOKED_AT_MAX, and anchors again if the newest one does not match the ledgers' ends.
 
-A node looks for anchors in the last 1,000 blocks. More wrong ones than it reads hide an older anchor until the next one.
+A node looks for anchors in the last 1,000 blocks. If there are more wrong anchors than it reads, they hide an older anchor until
+the next one is made.
 """
 
 import asyncio
@@ -31,22 +32,22 @@ log = logging.getLogger(__name__)
 
 PERIOD_S = 600.0
 TURN_S = 30.0
-"""How much later than the member before it each one sends, should that one not."""
+"""How much longer each member waits than the member ranked before it. It sends the anchor only if that member has not."""
 
 LOOKED_AT_MAX = 16
 """How many of the newest anchors a node reads at once: 80 minutes of the junk that the contract's spacing lets through."""
 
 COPIES = 2
-"""Other members that get an anchor's data before the anchor."""
+"""How many other members get an anchor's data before the anchor is sent."""
 
 
 def leaf_of(head: LedgerHead) -> Digest:
-    """Hashed twice, so that no inner node can be shown as a leaf."""
+    """Returns a ledger head's Merkle leaf. It is hashed twice, so that no inner node can be passed off as a leaf."""
     return Digest(keccak(keccak(encode(head))))
 
 
 class Anchoring:
-    """Level-triggered: :meth:`sync` looks what is there, and does what is this node's turn."""
+    """Reads other members' anchors, and sends this node's. Each :meth:`sync` starts from the present state of the contract."""
 
     def __init__(
         self,
@@ -69,14 +70,14 @@ class Anchoring:
         self._contract = contract
         self._clock = clock
         self._last = -1
-        """The newest anchor's number that was looked at."""
+        """The number of the newest anchor that this node has read or sent."""
         self._since_s = clock.monotonic_s()
-        """When it came, or this node did."""
+        """When the last readable anchor arrived, or this node started. This node's turn is counted from then."""
         self._covered: tuple[LedgerHead, ...] = ()
 
     async def sync(self) -> None:
-        """Raises Unavailable."""
-        await self._accuse()
+        """Reports forks, reads new anchors, and sends an anchor if it is this node's turn. Raises Unavailable."""
+        await self._report_forks()
         last = await self._contract.last()
         if last != self._last:
             await self._look(last)
@@ -86,7 +87,7 @@ class Anchoring:
     # others' anchors
 
     async def _look(self, last: int) -> None:
-        """Reads the anchors that are new here. Only one that can be read puts off this node's turn."""
+        """Reads the anchors that are new to this node. Only a readable anchor postpones this node's turn."""
         unseen = self._last + 1 if self._last < last else 1  # a reorg can take anchors back
         anchors = await self._contract.between(max(unseen, last - LOOKED_AT_MAX + 1, 1), last) if last else []
         covered = await asyncio.gather(*map(self._heads_under, anchors))
@@ -110,7 +111,10 @@ class Anchoring:
         return data.heads
 
     async def _catch_up(self, heads: list[LedgerHead]) -> None:
-        """Reads the ledgers that end later than here. It asks each member at most once for each namespace that exists."""
+        """Fetches the ledgers that ``heads`` show to be ahead.
+
+        It asks each member at most once for each namespace that exists.
+        """
         furthest = {head.namespace: head for head in sorted(heads, key=lambda head: head.number)}
         for head in furthest.values():
             if not self._members.generation(head.namespace):
@@ -123,10 +127,10 @@ class Anchoring:
             if self._catching_up.is_ahead(head):
                 log.warning("an anchor names an update of 0x%s that no member has", head.namespace.hex())
 
-    # this node's
+    # this node's anchors
 
     def _is_due(self, number: int) -> bool:
-        """Everybody has a place in a row that is another one for each anchor."""
+        """True if it is this node's turn to send anchor ``number``. The members are ranked differently for each anchor."""
         ranked = sorted(self._members.alive(), key=lambda peer: hashlib.sha256(number.to_bytes(8, "big") + peer).digest())
         wait_s = PERIOD_S + TURN_S * ranked.index(self._members.own)
         return self._clock.monotonic_s() - self._since_s >= wait_s
@@ -146,13 +150,13 @@ class Anchoring:
             log.info("anchored the ends of %d ledgers", len(heads))
             self._covered, self._last, self._since_s = heads, number, self._clock.monotonic_s()
 
-    async def _accuse(self) -> None:
-        """Every node of an operator that signed twice answers for it."""
+    async def _report_forks(self) -> None:
+        """Reports each detected fork to the contract. Every node of the operator that signed twice is liable for it."""
         while self._forks.found:
-            await self._accuse_of(self._forks.found[0])
+            await self._report_fork(self._forks.found[0])
             self._forks.found.pop(0)
 
-    async def _accuse_of(self, fork: Fork) -> None:
+    async def _report_fork(self, fork: Fork) -> None:
         for row in self._projection.nodes():
             if fork.operator == row.operator or any(fork.operator == former for former, _ in row.former):
                 try:

@@ -1,8 +1,8 @@
 """Says which accounts may write in a namespace and which nodes sign for it, as of a block. All readers get the same answer.
 
-An operator signs with one node for each namespace, the first of its home nodes: two nodes that know nothing of each other could
-sign for different updates, and that takes the stake of both. So operators are counted, not nodes. An operator can hand its nodes
-to other accounts of its own, so those of one organisation have one seat together.
+An operator signs with one node for each namespace, the first of its home nodes. Two nodes that know nothing of each other could
+sign for different updates, and that would cost both their stakes. So operators are counted, not nodes. An operator can hand its
+nodes to other accounts of its own, so the accounts of one organisation have one seat together.
 """
 
 from collections.abc import Collection
@@ -23,14 +23,14 @@ from veil.wire.policy import least_version_in
 
 @dataclass(frozen=True, slots=True)
 class Seat:
-    """A home node that signs, and for whom."""
+    """Names a home node that signs, and the operator for which it signs."""
 
     peer: PeerId
     operator: Address
 
 
 def majority(seats: Collection[Seat]) -> int:
-    """How many of them have to sign."""
+    """Returns how many of ``seats`` have to sign."""
     return len(seats) // 2 + 1
 
 
@@ -45,52 +45,55 @@ def organisation_seats(projection: Projection) -> tuple[Seat, ...]:
 
 
 class Authority:
-    """As of one block."""
+    """Answers questions about rights and home nodes as of one block."""
 
     def __init__(self, projection: Projection, block: int) -> None:
         self._past: Past = projection.past(block)
         self.is_exact = self._past.is_exact
 
     def seats(self, namespace: NamespaceId) -> tuple[Seat, ...]:
-        """The home nodes that sign, in the registry's order; none where it names none."""
+        """Returns the home nodes that sign, in the registry's order; none if the registry names no home nodes."""
         row = self._past.read(NAMESPACES, namespace)
         seats: dict[Address, Seat] = {}
         for peer in namespace_from(row).homes if row else ():
-            found = self._past.read(NODES, peer)
-            node = node_from(found) if found else None
+            node_row = self._past.read(NODES, peer)
+            node = node_from(node_row) if node_row else None
             operator = node.confirmed_operator if node is not None and node.status in MEMBER_STATUSES else None
             if operator is not None:
                 seats.setdefault(self._counted_as(operator), Seat(peer, operator))
         return tuple(seats.values())
 
     def _counted_as(self, operator: Address) -> Address:
-        """Returns its organisation, once all members count those: older ones would accept other majorities."""
+        """Returns the operator's organisation once the least version counts organisations, and else the operator itself.
+
+        Older members would accept other majorities.
+        """
         organisation = self._past.organisation_of(operator)
         policy = self._past.read(POLICY, 1) if organisation != operator else None
         return organisation if policy is not None and compatibility.ORGANISATIONS.is_in(least_version_in(policy[1])) else operator
 
     def may_write(self, namespace: NamespaceId, account: Address, kinds: Collection[int]) -> bool:
-        """As the registry would decide."""
-        found = self._past.read(OBJECTS, KINDS["Namespace"], namespace_object_id(namespace))
-        if found is None:
+        """True if the registry would let ``account`` write objects of these kinds in the namespace."""
+        namespace_row = self._past.read(OBJECTS, KINDS["Namespace"], namespace_object_id(namespace))
+        if namespace_row is None:
             return False
-        owner = object_from(found).owner
+        owner = object_from(namespace_row).owner
         if owner == account or self._holds_role(owner, account):
             return True
         needed = Right.EDIT if set(kinds) <= {KINDS["GitSource"]} else Right.WRITE
-        given = self._past.read(RIGHTS, namespace, owner, account)
-        return given is not None and Right(given[3]) & needed == needed
+        rights_row = self._past.read(RIGHTS, namespace, owner, account)
+        return rights_row is not None and Right(rights_row[3]) & needed == needed
 
     def is_of_owner(self, namespace: NamespaceId, account: Address) -> bool:
         """True if the account owns the namespace, or belongs to the organisation that does."""
-        found = self._past.read(OBJECTS, KINDS["Namespace"], namespace_object_id(namespace))
-        if found is None:
+        namespace_row = self._past.read(OBJECTS, KINDS["Namespace"], namespace_object_id(namespace))
+        if namespace_row is None:
             return False
-        owner = object_from(found).owner
+        owner = object_from(namespace_row).owner
         return self._holds_role(owner, account) or self._past.organisation_of(owner) == self._past.organisation_of(account)
 
     def _holds_role(self, owner: Address, account: Address) -> bool:
-        """Whether ``owner`` stands for a role that ``account`` held."""
+        """True if ``owner`` stands for a role that ``account`` held at this block."""
         role = self._past.owner_role(owner)
-        found = self._past.read(ROLES, role, account) if role else None
-        return found is not None and bool(found[2])
+        role_row = self._past.read(ROLES, role, account) if role else None
+        return role_row is not None and bool(role_row[2])

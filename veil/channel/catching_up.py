@@ -1,7 +1,7 @@
 """Fetches ledgers from other members, for a node that was away, is new, or missed an update.
 
-A ledger is read whole, as it is now; the updates on the way there are not needed, because the newest one is of the whole state.
-Nothing of it is believed before a majority of the home nodes has signed for that update.
+A ledger is read whole, as it is now. The updates that led there are not needed, because the newest one has a digest of the whole
+state. The node believes none of it unless a majority of the home nodes has signed for that update.
 """
 
 import asyncio
@@ -39,13 +39,13 @@ HEADS = "channel-heads/1"
 LEDGER = "channel-ledger/1"
 ASK_DEADLINE_S = 5.0
 READS = 3
-"""How often a ledger is begun again that moves on while it is read."""
+"""How often a node starts to read a ledger that keeps changing while it is read."""
 
 FIRST_ASKED_MAX = 16
-"""Members that a node with a new journal asks."""
+"""How many members a node with a new journal asks at most."""
 
 RESTING_SYNCS = 12
-"""While a standby channel is not in use, a small member compares only at one sync in so many."""
+"""While a standby channel is not in use, a small member compares ledgers only once in this many syncs."""
 
 RETURN_MAX_S = 30.0
 """How long a node tries to learn what a standby channel has certified. Then it works with what the chain says."""
@@ -53,11 +53,11 @@ RETURN_MAX_S = 30.0
 RETURN_AGAIN_S = 0.5
 
 Confirm = Callable[[Attested], Awaitable[bytes]]
-"""This node's own receipt for the newest update of a ledger; empty for none."""
+"""Returns this node's own receipt for the newest update of a ledger; empty if it gives none."""
 
 
 class CatchingUp:
-    """Asks others, and answers them. ``confirm`` is set by whoever makes both."""
+    """Asks other members for their ledgers, and serves this node's. :class:`veil.channel.channel.Channel` sets ``confirm``."""
 
     def __init__(self, *, mesh: Mesh, members: Members, journal: ChannelJournal, ledgers: Ledgers, checking: Checking) -> None:
         self._mesh = mesh
@@ -68,22 +68,22 @@ class CatchingUp:
         self._reading: dict[NamespaceId, asyncio.Lock] = {}
         self.confirm: Confirm = _no_receipt
         self.has_ledgers = asyncio.Event()
-        """Is set by :meth:`after_absence`, and cleared when this node may have missed updates."""
+        """:meth:`after_absence` sets this event. It is cleared when this node may have missed updates."""
         self._has_given_up = False
         self._syncs = 0
-        self._checked = Batcher[None, None](self._check, most=LEDGER_ROWS_MAX, name="compare the ledgers")
+        self._check_batcher = Batcher[None, None](self._check, most=LEDGER_ROWS_MAX, name="compare the ledgers")
         mesh.serve(HEADS, self._serve_heads)
         mesh.serve(LEDGER, self._serve_ledger)
 
     async def close(self) -> None:
-        await self._checked.close()
+        await self._check_batcher.close()
 
     # asking
 
     async def sync(self) -> None:
-        """Compare with one other member, whichever; a node with a new journal with all that it can.
+        """Compares ledgers with one random member. A node with a new journal compares with up to FIRST_ASKED_MAX.
 
-        No member asks a small one, and a small one asks less often unless the chain stands.
+        No member asks a small member, and a small member asks less often unless the chain stands.
         """
         small = {member.peer for member in self._mesh.members() if member.is_small}
         others = [peer for peer in self._members.alive() if peer != self._members.own and peer not in small]
@@ -92,7 +92,7 @@ class CatchingUp:
         if self._journal.is_new:
             await self._begin(random.sample(others, min(len(others), FIRST_ASKED_MAX)))
         elif others and not (may_rest and self._syncs % RESTING_SYNCS):
-            await self._compare(random.choice(others))  # noqa: S311 - whoever it is
+            await self._compare(random.choice(others))  # noqa: S311 - any member will do
 
     async def after_absence(self) -> None:
         """Fetches what a standby channel has certified. It also waits for slow organisations: the quickest may lie."""
@@ -100,15 +100,21 @@ class CatchingUp:
         self.has_ledgers.set()
 
     async def before_transaction(self) -> None:
-        """Does so in one round trip, which simultaneous writes share: no clock tells a paused machine that it was away."""
-        await self._checked(None)
+        """Fetches what a standby channel has certified, in one round trip that simultaneous writes share.
+
+        Every transaction needs this, because no clock tells a paused machine that it was away.
+        """
+        await self._check_batcher(None)
 
     async def _check(self, writes: Sequence[None]) -> list[Exception | None]:
         await self._hear_majority(RETURN_AGAIN_S if self._has_given_up else RETURN_MAX_S, others_s=0.0)
         return list(writes)
 
     async def _hear_majority(self, within_s: float, *, others_s: float) -> None:
-        """Compares with so many organisations that one of them has each write which a standby channel has acknowledged."""
+        """Compares ledgers with so many organisations that one of them has each write that a standby channel has acknowledged.
+
+        It gives up after ``within_s``. Once it has heard enough of them, it waits ``others_s`` for the rest.
+        """
         seats = self._members.organisations()
         unheard = {seat.peer for seat in seats} - ({self._members.own} if not self._journal.is_new or len(seats) == 1 else set())
 
@@ -116,33 +122,34 @@ class CatchingUp:
             while not await self._compare(peer, whole=True):  # noqa: ASYNC110 - the mesh may still be connecting
                 await asyncio.sleep(RETURN_AGAIN_S)
 
-        asked = [asyncio.create_task(hear(peer)) for peer in unheard - {self._members.own}]
+        requests = [asyncio.create_task(hear(peer)) for peer in unheard - {self._members.own}]
         try:
             async with asyncio.timeout(within_s):
-                while len(unheard) - sum(task.done() for task in asked) >= majority(seats):
-                    await asyncio.wait([task for task in asked if not task.done()], return_when=asyncio.FIRST_COMPLETED)
-            if asked:
-                await asyncio.wait(asked, timeout=others_s)
+                while len(unheard) - sum(task.done() for task in requests) >= majority(seats):
+                    await asyncio.wait([task for task in requests if not task.done()], return_when=asyncio.FIRST_COMPLETED)
+            if requests:
+                await asyncio.wait(requests, timeout=others_s)
             self._has_given_up = False
         except TimeoutError:
             if not self._has_given_up:
                 log.warning("too few organisations say what was written during a standstill: this node goes by the chain")
             self._has_given_up = True
         finally:
-            for task in asked:
+            for task in requests:
                 task.cancel()
 
     async def _begin(self, others: list[PeerId]) -> None:
-        """What this node may have signed before its journal was lost is at most the number after the newest that others know.
+        """Learns from ``others`` which update numbers a new journal must not sign for.
 
-        Members that do not answer may be of an earlier release; half of them are enough.
+        Before its journal was lost, this node signed at most the number after the newest that others know. Members that do not
+        answer may run an earlier release, so half of them are enough.
         """
         if not others and self._members.are_unknown:
             return
         answered = await asyncio.gather(*(self._compare(peer) for peer in others))
         if 2 * sum(answered) >= len(others):
-            ends = self._ledgers.all()
-            shared = [ledger for ledger in ends if len(self._members.seats(ledger.namespace)) > 1]
+            ledgers = self._ledgers.all()
+            shared = [ledger for ledger in ledgers if len(self._members.seats(ledger.namespace)) > 1]
             self._journal.pass_over([(ledger.namespace, ledger.number + 1) for ledger in shared])
 
     async def _compare(self, peer: PeerId, *, whole: bool = False) -> bool:
@@ -160,24 +167,24 @@ class CatchingUp:
         return not whole or not any(map(self.is_ahead, heads))
 
     def is_ahead(self, head: LedgerHead) -> bool:
-        """Whether a ledger goes on after what this node has of it."""
+        """True if ``head`` is later than this node's copy of that ledger."""
         return head.number > self._ledgers.of(head.namespace).number
 
     async def read(self, peer: PeerId, namespace: NamespaceId) -> None:
-        """A namespace's ledger from ``peer``, if it is ahead there and counts. What is wrong with it is logged."""
+        """Adopts ``peer``'s ledger of a namespace, if it is ahead and certified. An error is logged, not raised."""
         async with self._reading.setdefault(namespace, asyncio.Lock()):
             try:
                 ledger = await self._read(peer, namespace)
                 if ledger is None:
                     return
-                head = await self._confirmed(ledger)
+                head = await self._certified_head(ledger)
                 if self.is_ahead(ledger.end):
                     self._ledgers.adopt(Ledger(namespace, head, ledger.floor, ledger.rows))
             except VeilError as error:
                 log.warning("the ledger of 0x%s at %s: %s", namespace.hex(), peer_id_text(peer)[-8:], error.message)
 
     async def _read(self, peer: PeerId, namespace: NamespaceId) -> Ledger | None:
-        """All pages; None when it is not ahead of what is here. Raises Untrusted, Unavailable."""
+        """Reads all pages of ``peer``'s ledger. Returns None if it is not ahead of this node's. Raises Untrusted, Unavailable."""
         for _ in range(READS):
             first = await self._page(peer, namespace, b"")
             if first.head is None or first.head.update.namespace != namespace:
@@ -199,10 +206,10 @@ class CatchingUp:
         question = encode(LedgerQuestion(namespace=namespace, after=after))
         return decode(await self._mesh.request(peer, LEDGER, question, deadline_s=ASK_DEADLINE_S), LedgerAnswer)
 
-    async def _confirmed(self, ledger: Ledger) -> Attested:
-        """Its newest update with receipts that count here: where the home nodes have changed since, those of the present ones.
+    async def _certified_head(self, ledger: Ledger) -> Attested:
+        """Returns the ledger's newest update with receipts that this node accepts.
 
-        Raises Untrusted.
+        If the home nodes have changed since the update, it fetches receipts from the present ones. Raises Untrusted.
         """
         head = ledger.head
         assert head is not None, "an empty ledger was read"
@@ -211,11 +218,11 @@ class CatchingUp:
         except Untrusted:
             for seat in (seats := self._members.seats(ledger.namespace)):
                 try:
-                    told = (await self._page(seat.peer, ledger.namespace, b"")).head
+                    seat_head = (await self._page(seat.peer, ledger.namespace, b"")).head
                 except VeilError:
                     continue
-                if told is not None and told.update == head.update:
-                    head = self._checking.joined(head, told.receipts, seats)
+                if seat_head is not None and seat_head.update == head.update:
+                    head = self._checking.joined(head, seat_head.receipts, seats)
             self._checking.check(head)
         return head
 

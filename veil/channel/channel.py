@@ -39,10 +39,10 @@ from veil.wire.channel import EVERY_BLOCK, Row
 log = logging.getLogger(__name__)
 
 FINISH_AFTER_S = 5.0
-"""How long the writer of an update has before home nodes help it through."""
+"""How long the writer of an update has before the home nodes complete the update themselves."""
 
 SETTLED_AT_ONCE = 16
-"""Objects that are written to the chain at a time."""
+"""How many objects are written to the chain at a time."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -58,7 +58,7 @@ class ChannelChain:
 
 
 class Channel:
-    """Runs a node's channel. A journal with signatures for another contract keeps to that one until nothing of it is left."""
+    """Runs a node's channel. If the journal is from another contract, the node stays with that one until it is settled."""
 
     def __init__(
         self,
@@ -122,7 +122,7 @@ class Channel:
             clock=clock,
         )
         self._unfinished: dict[NamespaceId, tuple[int, float]] = {}
-        """By namespace, the number that this node signed for and that is not certified, and since when."""
+        """Holds, by namespace, the update number that this node has signed for and that is not certified yet, and since when."""
 
     async def close(self) -> None:
         await self._proposing.close()
@@ -135,19 +135,19 @@ class Channel:
 
     @property
     def is_new(self) -> bool:
-        """Whether this node was not told yet what there was before its journal: until then it signs nothing."""
+        """True until this node has learned what happened before its journal began. It signs nothing until then."""
         return self._journal.is_new
 
     async def sync(self) -> None:
-        """Compare with other members, and help updates through whose writers have ended."""
+        """Compares ledgers with other members, and completes updates whose writers have stopped."""
         await self.catching_up.sync()
         now_s, waiting = self._clock.monotonic_s(), dict[NamespaceId, tuple[int, float]]()
         for proposal in self._journal.signed():
             namespace, number = proposal.update.namespace, proposal.update.number
             if number <= self.ledgers.of(namespace).number or not self._members.signs_at(proposal.update.block):
                 continue
-            known, since_s = self._unfinished.get(namespace, (0, now_s))
-            waiting[namespace] = (number, since_s if known == number else now_s)
+            known_number, since_s = self._unfinished.get(namespace, (0, now_s))
+            waiting[namespace] = (number, since_s if known_number == number else now_s)
             if now_s - waiting[namespace][1] >= FINISH_AFTER_S:
                 try:
                     await self._proposing.finish(proposal)
@@ -156,7 +156,7 @@ class Channel:
         self._unfinished = waiting
 
     def unrecorded(self) -> list[Row]:
-        """Returns what the chain has yet to learn of a standstill; only its deletions, if the channel is off standby since."""
+        """Returns the rows from a standstill that the chain lacks. If the channel has left standby since, only the deletions."""
         rows = [
             row for ledger in self.ledgers.all() if self._members.generation(ledger.namespace) for row in ledger.rows.values()
         ]
@@ -165,7 +165,10 @@ class Channel:
         return [row for row in rows if not is_recorded(row, self._projection)]
 
     async def record(self) -> None:
-        """Puts that on the chain where it is this node's turn, living objects first. The next call repeats what fails."""
+        """Writes the :meth:`unrecorded` rows to the chain where it is this node's turn, and deletions last.
+
+        The next call repeats what fails.
+        """
         rows = sorted(self.unrecorded(), key=lambda row: not row.envelope)
         settlers = {namespace: self._members.settler(namespace) for namespace in {namespace_of(row.object_id) for row in rows}}
         own = (row for row in rows if settlers[namespace_of(row.object_id)] == self._members.own)
@@ -182,9 +185,9 @@ class Channel:
         await asyncio.gather(*(work() for _ in range(min(len(rows), SETTLED_AT_ONCE))))
 
     async def settle(self) -> int:
-        """The cluster has given this channel up: have the chain say all that is ahead of it, where it is this node's turn.
+        """Writes to the chain all that is ahead of it, where it is this node's turn. It is for a channel that was given up.
 
-        How many objects that were.
+        Returns how many objects it wrote.
         """
         ahead = [(self.settling.settle, row) for row in self._projection.objects_ahead()]
         hidden = [(self.settling.delete_hidden, row) for row in self._projection.objects_behind()]
@@ -200,7 +203,7 @@ class Channel:
                 try:
                     await settle(row)
                 except Conflict:
-                    return False  # somebody has changed it since, on the chain
+                    return False  # another writer has changed it on the chain since
                 return True
 
         return sum(await asyncio.gather(*(write(settle, row) for settle, row in mine)))

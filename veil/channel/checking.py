@@ -1,8 +1,8 @@
 """Verifies an update of a ledger: its signatures, and the signers' right to sign.
 
-Rights and home nodes are those of the update's block. What is older than this node can tell (an hour of the chain) counts by
-receipts of the present home nodes: they looked at its writer when they signed, and every one of them signs for the newest
-update again when it is asked for the ledger.
+Rights and home nodes are those of the update's block. A node knows them for the last hour of the chain. An older update counts by
+the receipts of the present home nodes: they checked its writer when they signed, and each of them signs for the newest update
+again when it is asked for the ledger.
 """
 
 from collections.abc import Iterable
@@ -19,22 +19,22 @@ from veil.wire.policy import has_standby_channel
 
 
 class Checking:
-    """``signatures``: of the cluster's channel."""
+    """Checks updates against the projection. ``signatures`` are those of the cluster's channel."""
 
     def __init__(self, projection: Projection, signatures: ChannelSignatures) -> None:
         self._projection = projection
         self._signatures = signatures
 
     def standing(self, update: Update) -> Authority:
-        """As of the update's block."""
+        """Returns the rights and home nodes as of the update's block."""
         return Authority(self._projection, update.block)
 
     def check(self, attested: Attested) -> None:
-        """Raises Untrusted unless its writer might write and a majority of the home nodes signed for it."""
+        """Raises Untrusted unless the update's writer was allowed to write, and a majority of the home nodes signed for it."""
         update = attested.update
-        standing = self.standing(update)
-        self.check_writer(attested, standing)
-        seats, signed = standing.seats(update.namespace), self.receivers(attested)
+        authority = self.standing(update)
+        self.check_writer(attested, authority)
+        seats, signed = authority.seats(update.namespace), self.receivers(attested)
         if has_standby_channel(self._projection.policy()):
             seats = organisation_seats(self._projection)  # as of now: at an earlier block the founder was a majority alone
         count = sum(seat.operator in signed for seat in seats)
@@ -42,7 +42,7 @@ class Checking:
             raise Untrusted(f"update {update.number} has the receipts of {count} of {len(seats)} home nodes")
 
     def check_writer(self, attested: Attested, standing: Authority) -> None:
-        """Raises SignatureInvalid, Forbidden."""
+        """Checks the writer's signature and its right to write. Raises SignatureInvalid, Forbidden."""
         update = attested.update
         writer = self._signatures.writer_of(update, attested.signature)
         if writer is None:
@@ -58,17 +58,17 @@ class Checking:
             raise Forbidden(f"{writer} does not own the namespace 0x{update.namespace.hex()}", hint="repeat it when blocks come")
 
     def receivers(self, attested: Attested) -> set[Address]:
-        """Whose receipts it has."""
-        found = (self._signatures.receiver_of(attested.update, receipt) for receipt in attested.receipts)
-        return {account for account in found if account is not None}
+        """Returns the accounts whose receipts ``attested`` has."""
+        signers = (self._signatures.receiver_of(attested.update, receipt) for receipt in attested.receipts)
+        return {account for account in signers if account is not None}
 
     def joined(self, attested: Attested, receipts: Iterable[bytes], seats: tuple[Seat, ...]) -> Attested:
-        """With the receipts of both, each signer's once, those of ``seats`` first."""
-        known: dict[Address, bytes] = {}
+        """Returns ``attested`` with ``receipts`` added. It keeps one receipt for each signer, and those of ``seats`` first."""
+        by_signer: dict[Address, bytes] = {}
         for receipt in (*attested.receipts, *receipts):
             account = self._signatures.receiver_of(attested.update, receipt)
             if account is not None:
-                known.setdefault(account, receipt)
+                by_signer.setdefault(account, receipt)
         operators = {seat.operator for seat in seats}
-        ordered = sorted(known, key=lambda account: (account not in operators, account))
-        return replace(attested, receipts=tuple(known[account] for account in ordered[:RECEIPTS_MAX]))
+        ordered = sorted(by_signer, key=lambda account: (account not in operators, account))
+        return replace(attested, receipts=tuple(by_signer[account] for account in ordered[:RECEIPTS_MAX]))

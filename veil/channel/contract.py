@@ -20,20 +20,20 @@ from veil.wire.codec import digest
 ARTIFACT = "VeilChannel"
 
 EARLIER_RELEASES = ("0.2.0",)
-"""The first release of each earlier code of the contract. Clusters may still use it."""
+"""Names the first release of each earlier code of the contract. Clusters may still use that code."""
 
 LOOKED_BACK_BLOCKS = 1_000
 """How far back anchors are looked for: over three hours of Ethereum, and 100 requests where an endpoint grants ten blocks."""
 
 SPACING_S = 300
-"""All members together can take one number without a use for it in this time: half of what is between two anchors."""
+"""All members together can waste one anchor number in this time, which is half the period between two anchors."""
 
 ANCHORED = keccak(b"Anchored(uint64,address,bytes32,uint32,bytes32)")
 
 
 @dataclass(frozen=True, slots=True)
 class Anchor:
-    """``root`` is over ``count`` leaves; ``data`` is the digest of the AnchorData that has them."""
+    """Describes an anchor: ``root`` is over ``count`` leaves, and ``data`` is the digest of the AnchorData that has them."""
 
     number: int
     root: Digest
@@ -42,12 +42,12 @@ class Anchor:
 
 
 def channel_creation(registry: Address, release: str = "") -> bytes:
-    """What makes the contract of a cluster's channel, by default this release's. It needs the role ARBITER to take stakes."""
+    """Returns the creation code of a channel's contract, by default this release's. It needs the role ARBITER to slash."""
     return code_creation(ARTIFACT, registry, SPACING_S, release=release)
 
 
 async def check_channel(chain: RegistryChain, address: Address) -> None:
-    """Whether that is the contract of a channel of this registry, with this release's code: it takes stakes.
+    """Checks that ``address`` is a channel of this registry and has this release's code, because it can slash stakes.
 
     Raises ConfigInvalid, Untrusted.
     """
@@ -66,15 +66,15 @@ async def check_channel(chain: RegistryChain, address: Address) -> None:
 
 
 async def is_released(chain: RegistryChain, address: Address, release: str = "") -> bool:
-    """Whether the channel at ``address`` has the code of ``release``, by default this one, byte for byte."""
+    """True if the channel at ``address`` has the code of ``release``, by default this one, byte for byte."""
     return await is_made_by(chain.endpoints, address, channel_creation(chain.registry, release), CHANNEL_DOMAIN)
 
 
 class AnchorContract(Protocol):
-    """Raises ChainUnavailable, Refused, Untrusted."""
+    """Reads and sends anchors, and reports forks. Raises ChainUnavailable, Refused, Untrusted."""
 
     async def last(self) -> int:
-        """The newest anchor's number, 0 for none."""
+        """Returns the newest anchor's number, or 0 if there is none."""
         ...
 
     async def between(self, first: int, last: int) -> list[Anchor]:
@@ -82,11 +82,11 @@ class AnchorContract(Protocol):
         ...
 
     async def anchor(self, anchor: Anchor) -> None:
-        """By this node's operator."""
+        """Sends ``anchor`` from the account of this node's operator."""
         ...
 
     async def fork(self, peer: PeerId, first: UpdateReceipt, second: UpdateReceipt) -> None:
-        """Take the stake of ``peer``, whose operator gave both receipts."""
+        """Slashes the stake of ``peer``, whose operator gave both receipts."""
         ...
 
 
@@ -104,24 +104,24 @@ class ChannelContract:
         return int((await self._contract.read("head"))[0])
 
     async def between(self, first: int, last: int) -> list[Anchor]:
-        block, found = await self._anchored.newest_block(), dict[int, Anchor]()
+        block, by_number = await self._anchored.newest_block(), dict[int, Anchor]()
         async for log in self._anchored.backwards(max(0, block - LOOKED_BACK_BLOCKS), block):
             anchor = _anchor(log)
             if first <= anchor.number <= last:
-                found.setdefault(anchor.number, anchor)
+                by_number.setdefault(anchor.number, anchor)
             if anchor.number <= first:
                 break
-        return list(found.values())
+        return list(by_number.values())
 
     async def anchor(self, anchor: Anchor) -> None:
         await self._send("anchor", anchor.number, anchor.root, anchor.count, anchor.data)
 
     async def fork(self, peer: PeerId, first: UpdateReceipt, second: UpdateReceipt) -> None:
-        signed = [part for one in (first, second) for part in (_words(one), one.signature)]
-        await self._send("fork", peer, *signed)
+        arguments = [part for receipt in (first, second) for part in (_words(receipt), receipt.signature)]
+        await self._send("fork", peer, *arguments)
 
     async def _send(self, function: str, *args: object) -> None:
-        """Pays for a call only to code that a release has: one account names the address."""
+        """Sends a call, but only to code of a known release: the node pays for it, and a single account can name the address."""
         self._has_known_code = self._has_known_code or await self._is_of_a_release()
         if not self._has_known_code:
             raise Untrusted(
@@ -131,7 +131,10 @@ class ChannelContract:
         await self._chain.sender.send(self._address, calldata(function, *args, artifact=ARTIFACT))
 
     async def _is_of_a_release(self) -> bool:
-        """The oldest comes first, because newer code cannot be made beside an old registry."""
+        """True if the contract has some release's code.
+
+        The oldest is tried first: newer code cannot be made for an old registry.
+        """
         for release in (*EARLIER_RELEASES, ""):
             if await is_released(self._chain, self._address, release):
                 return True

@@ -31,7 +31,7 @@ SKIPPED_MAX = 16_384
 
 
 class View(Protocol):
-    """What a node sees of objects (:class:`veil.store.projection.Projection`)."""
+    """Shows the objects as one node sees them (:class:`veil.store.projection.Projection`)."""
 
     def object(self, kind: int, object_id: ObjectId) -> ObjectRow | None:
         """Returns the object as it counts now, from the chain or from the channel."""
@@ -57,11 +57,11 @@ class ObjectChange:
     kind: int
     object_id: ObjectId
     expected: Generation
-    """0 for an object that is to be made."""
+    """The generation that the writer has read; 0 for an object that is to be created."""
     envelope: bytes
-    """Empty for one that is to be deleted."""
+    """The new envelope; empty for an object that is to be deleted."""
     used: int = 0
-    """The last generation of an object of that id that is gone, as far as the registry knows."""
+    """The last generation of a deleted object with the same id, as far as the registry knows."""
 
     @property
     def key(self) -> Key:
@@ -78,8 +78,8 @@ def next_row(
     if seen is not None and envelope and same_template(seen.envelope, envelope):
         template = (seen.template_generation, seen.template_block, seen.template_block_hash)
     else:
-        drawn = b"veil/channel-seed.1" + after + object_id + generation.to_bytes(8, "big")
-        template = (Generation(generation), block, hashlib.sha256(drawn).digest())
+        seed_input = b"veil/channel-seed.1" + after + object_id + generation.to_bytes(8, "big")
+        template = (Generation(generation), block, hashlib.sha256(seed_input).digest())
     return Row(
         kind=kind,
         object_id=object_id,

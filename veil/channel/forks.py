@@ -1,6 +1,6 @@
 """Detects forks: two receipts which prove that an operator signed two updates with one number.
 
-The contract takes its stake for that, also a stake that comes later. A node reports each fork once.
+The contract slashes the operator's stake for that, and also a stake that it deposits later. A node reports each fork once.
 """
 
 import logging
@@ -15,7 +15,7 @@ from veil.wire.codec import digest
 log = logging.getLogger(__name__)
 
 REMEMBERED = 4096
-"""Receipts, the newest ones: an update is contested when it is new."""
+"""How many of the newest receipts are remembered. An update is contested while it is new."""
 
 TAKE_ANOTHER_ACCOUNT = (
     "that is this node's operator: its key was stolen, or the node runs twice or on an old journal. Every later stake of this "
@@ -25,7 +25,7 @@ TAKE_ANOTHER_ACCOUNT = (
 
 @dataclass(frozen=True, slots=True)
 class UpdateReceipt:
-    """An operator's, for ``update``."""
+    """Holds an operator's receipt for ``update``."""
 
     update: Update
     signature: bytes
@@ -33,7 +33,7 @@ class UpdateReceipt:
 
 @dataclass(frozen=True, slots=True)
 class Fork:
-    """Both are by ``operator``."""
+    """Holds two receipts by ``operator`` for different updates with one number."""
 
     operator: Address
     first: UpdateReceipt
@@ -41,7 +41,7 @@ class Fork:
 
 
 class Forks:
-    """Looks at every receipt that comes by. ``found`` has those that nobody was told of yet."""
+    """Inspects every receipt that passes this node. ``found`` has the forks that are not reported to the contract yet."""
 
     def __init__(self, signatures: ChannelSignatures) -> None:
         self._signatures = signatures
@@ -50,7 +50,7 @@ class Forks:
         self.found: list[Fork] = []
 
     def see(self, attested: Attested) -> None:
-        """Compare its receipts with those for other updates of the same number."""
+        """Compares the receipts of ``attested`` with those for other updates of the same number."""
         update = attested.update
         for signature in attested.receipts:
             operator = self._signatures.receiver_of(update, signature)

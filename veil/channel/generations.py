@@ -1,25 +1,27 @@
 """Numbers an object's generations in a cluster that has a state channel.
 
-Two accounts can change one object at the same moment, one on the chain and one in the channel, before either has seen the
-other. Both would take the next number, and replicas of two templates would have one name. So the channel takes even numbers and
-the chain odd ones: the higher one counts, and nobody uses it twice.
+Two accounts can change one object at the same moment, one on the chain and one in the channel, before either has seen the other.
+Both would take the next number, and replicas of two templates would have one name. So the channel takes even numbers and the
+chain odd ones: the higher one counts, and no number is used twice.
 """
 
 from veil.types import Generation
 
 AHEAD_MAX = 256
-"""How far the channel's generations may be ahead of the chain's. The registry counts one by one, so that whoever goes back to
-it has to fill what is between, at some 6,000 gas each: 1.5 million at most. The next change after so many goes to the chain by
-itself."""
+"""How far the channel's generations may be ahead of the chain's.
+
+The registry counts one by one, so a writer that goes back to it has to fill the generations in between, at some 6,000 gas each:
+1.5 million at most. Once an object is this far ahead, its next change goes to the chain.
+"""
 
 
 def in_channel(last: int) -> Generation:
-    """The next one, certified by home nodes."""
+    """Returns the generation after ``last`` for a change that home nodes certify: the next even number."""
     return Generation(last + 2 - last % 2)
 
 
 def on_chain(last: int) -> Generation:
-    """The next one, by a transaction."""
+    """Returns the generation after ``last`` for a change by a transaction: the next odd number."""
     return Generation(last + 1 + last % 2)
 
 
@@ -29,5 +31,5 @@ when blocks come again. The second stays empty, so that the chain counts the cha
 
 
 def on_standby(last: int, anchored: int) -> Generation:
-    """Returns the next one in a standby channel, where the chain has stopped at ``anchored``."""
+    """Returns the generation after ``last`` in a standby channel, where the chain has stopped at ``anchored``."""
     return Generation(max(last + 1, anchored + STANDBY_GAP))

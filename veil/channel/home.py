@@ -1,8 +1,8 @@
 """A home node signs a receipt for an update: it has stored the update, and signs no other one with that number.
 
-It looks at everything itself: that the writer may write, that the update is what the newest state makes of it, that its number is
-free. The signature is made after the update is on disk here. A node that ends in between signs for the same one again when it is
-asked, and for nothing else.
+The home node checks everything itself: that the writer may write, that the update follows from the newest state, and that its
+number is free. It signs after the update is on its disk. A node that crashes in between signs for the same update when it is
+asked again, and for nothing else.
 """
 
 import logging
@@ -24,17 +24,17 @@ log = logging.getLogger(__name__)
 RECEIPT = "channel-receipt/1"
 
 SEEN_WITHIN_S = 2.0
-"""How long a newer block is waited for, which the writer has seen, when an update does not fit to what this node has."""
+"""How long a home node waits for a newer block that the writer has seen, if an update does not fit its own state."""
 
 SPREAD_WITHIN_S = 0.2
-"""How long the update before is waited for, which its writer has told everybody of: it may come after the next one."""
+"""How long a home node waits for the previous update. Its writer has sent it to all, but it may arrive after the next one."""
 
 CatchUp = Callable[[PeerId, NamespaceId], Awaitable[None]]
-"""Read a namespace's ledger from a member, if it is ahead there."""
+"""Reads a namespace's ledger from a member, if it is ahead there."""
 
 
 class Reasons:
-    """Why there is no receipt."""
+    """Lists the reasons why a home node gives no receipt."""
 
     NOT_HOME = "NotHome"
     FORBIDDEN = "Forbidden"
@@ -44,7 +44,7 @@ class Reasons:
 
 
 class Home:
-    """This node's part as a home node of whichever namespaces it is one."""
+    """Gives this node's receipts, in all namespaces of which it is a home node."""
 
     def __init__(
         self,
@@ -69,7 +69,7 @@ class Home:
         return encode(await self.judge(sender, decode(payload, Attested)))
 
     async def judge(self, sender: PeerId, proposal: Attested) -> ReceiptAnswer:
-        """This node's receipt for ``proposal``, or why there is none."""
+        """Returns this node's receipt for ``proposal``, or why there is none."""
         self._forks.see(proposal)
         namespace, before = proposal.update.namespace, proposal.update.before
         known = (before, digest(proposal.update))
@@ -82,7 +82,10 @@ class Home:
         return refusal or ReceiptAnswer(receipt=await self._signatures.receive(proposal.update))
 
     async def confirm(self, head: Attested) -> bytes:
-        """This node's receipt for the newest update of a ledger, for who cannot tell whose the others are; empty for none."""
+        """Returns this node's receipt for a ledger's newest update, or nothing if it gives none.
+
+        A reader needs it if it cannot tell whether the other receipts were by home nodes.
+        """
         seats = self._members.seats(head.update.namespace)
         own = next((seat for seat in seats if seat.peer == self._members.own), None)
         if own is None or own.operator in self._checking.receivers(head) or self._journal.sign(head) is not None:
@@ -97,7 +100,7 @@ class Home:
         return True
 
     def _refusal(self, proposal: Attested) -> ReceiptAnswer | None:
-        """None once the update is on disk here, under a number that is its own."""
+        """Returns why this node refuses the update. Otherwise it stores the update under its number, and returns None."""
         update = proposal.update
         ledger, seats = self._ledgers.of(update.namespace), self._members.seats(update.namespace)
         if self._members.own not in {seat.peer for seat in seats}:
@@ -124,7 +127,7 @@ class Home:
         return ReceiptAnswer(reason=Reasons.TAKEN, message="another update came first", instead=taken)
 
     def _require_newest(self, proposal: Attested) -> None:
-        """Raises Conflict when the update was made of an older state, or a newer one, than this node's; Forbidden, Untrusted."""
+        """Raises Conflict if the update was made from an older or newer state than this node's. Raises Forbidden, Untrusted."""
         update = proposal.update
         self._checking.check_writer(proposal, Authority(self._projection, self._members.block))
         ledger = self._ledgers.of(update.namespace)

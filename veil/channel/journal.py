@@ -1,8 +1,8 @@
-"""``channel.db``: the ledgers, and what this node has signed. It is made when the cluster has a channel, and never deleted.
+"""Stores the ledgers and what this node has signed in ``channel.db``, which is made when the cluster has a channel.
 
-Both must outlive a crash: a home node that forgot what it signed could sign for another update under the same number, which
-costs its stake. So what it signs is on disk before the signature is made. A node whose file was lost has others tell it where
-the ledgers end, and leaves the numbers out for which it may have signed before (:meth:`ChannelJournal.pass_over`).
+The file is never deleted, and must outlive a crash: a home node that forgot what it signed could sign for another update under
+the same number, which costs its stake. So an update is on disk before the node signs it. A node whose file was lost asks others
+where the ledgers end, and skips the numbers for which it may have signed before (:meth:`ChannelJournal.pass_over`).
 """
 
 from collections.abc import Collection
@@ -28,7 +28,7 @@ MIGRATIONS = (
 
 
 class ChannelJournal:
-    """One node's. Every write is on disk before the call returns. Raises StorageUnavailable, ConfigInvalid."""
+    """Holds one node's journal. Every write is on disk before the call returns. Raises StorageUnavailable, ConfigInvalid."""
 
     def __init__(self, path: Path, channel: Address) -> None:
         self._database = open_durable(path, MIGRATIONS)
@@ -38,9 +38,9 @@ class ChannelJournal:
                 row = (channel, 1)
                 database.execute("INSERT INTO channel VALUES (?, ?)", row)
         self.channel = Address(row[0])
-        """The contract whose signatures are in it."""
+        """The journal's signatures are for this contract."""
         self.is_new = bool(row[1])
-        """Whether this node was not told yet what there was before the file."""
+        """True until this node has learned from others what happened before the file was made."""
 
     def close(self) -> None:
         self._database.close()
@@ -48,9 +48,9 @@ class ChannelJournal:
     # ledgers
 
     def ledgers(self) -> list[Ledger]:
-        """All of them."""
-        found = self._database.execute("SELECT namespace, floor, head FROM ledgers").fetchall()
-        return [Ledger(namespace, decode(head, Attested), floor, self._rows(namespace)) for namespace, floor, head in found]
+        """Returns all stored ledgers."""
+        stored = self._database.execute("SELECT namespace, floor, head FROM ledgers").fetchall()
+        return [Ledger(namespace, decode(head, Attested), floor, self._rows(namespace)) for namespace, floor, head in stored]
 
     def _rows(self, namespace: NamespaceId) -> dict[Key, Row]:
         rows = self._database.execute("SELECT object FROM objects WHERE namespace=?", (namespace,)).fetchall()
@@ -58,7 +58,10 @@ class ChannelJournal:
         return {(row.kind, ObjectId(row.object_id)): row for row in decoded}
 
     def put(self, ledger: Ledger, changed: Collection[Key] | None = None) -> None:
-        """Keep ``ledger`` in place of the one before; ``changed``: only these of its objects differ. It has a head."""
+        """Stores ``ledger``, which must have a head, in place of the one before.
+
+        If given, only the ``changed`` objects differ.
+        """
         assert ledger.head is not None, "a ledger without an update"
         keys = set(ledger.rows) if changed is None else changed
         with transaction(self._database) as database:
@@ -77,10 +80,10 @@ class ChannelJournal:
     # what this node signed
 
     def sign(self, proposal: Attested) -> Attested | None:
-        """Take the proposal's number for its update, for ever.
+        """Reserves the proposal's number for its update, for ever.
 
-        None when that is so, also from before. Else what took the number, or a later one; it may have no update of its own
-        (:meth:`pass_over`), then the proposal itself is given back.
+        Returns None if the update has the number, now or from before. Otherwise it returns the proposal that took this number or
+        a later one. If the number was skipped without an update (:meth:`pass_over`), it returns ``proposal`` itself.
         """
         update = proposal.update
         with transaction(self._database) as database:
@@ -95,7 +98,7 @@ class ChannelJournal:
         return None
 
     def has_signed(self, update: Update) -> bool:
-        """Whether its number was taken for exactly this update."""
+        """True if this update is the last one that this node has signed in its namespace."""
         return self.last_signed(update.namespace) == update
 
     def last_signed(self, namespace: NamespaceId) -> Update | None:
@@ -103,13 +106,18 @@ class ChannelJournal:
         return decode(row[0], Attested).update if row is not None and row[0] else None
 
     def signed(self) -> list[Attested]:
-        """The newest that was signed in each namespace: whoever wrote it may have ended before it was certified."""
+        """Returns the last proposal that this node signed in each namespace.
+
+        Its writer may have stopped before it was certified.
+        """
         rows = self._database.execute("SELECT attested FROM signed WHERE length(attested) > 0").fetchall()
         return [decode(row[0], Attested) for row in rows]
 
     def pass_over(self, numbers: Collection[tuple[bytes, int]]) -> None:
-        """Sign nothing in these namespaces up to these numbers: an earlier file may have known of a signature. Then this one is
-        not new."""
+        """Blocks signing in these namespaces up to these numbers, and marks the journal as not new.
+
+        An earlier, lost file may have recorded a signature for them.
+        """
         with transaction(self._database) as database:
             for namespace, number in numbers:
                 database.execute("INSERT OR IGNORE INTO signed VALUES (?, ?, x'')", (namespace, number))

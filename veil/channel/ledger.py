@@ -1,7 +1,7 @@
-"""A namespace's ledger: its objects that are ahead of the chain, and the updates that led there. Pure.
+"""Defines a namespace's ledger: its objects that are ahead of the chain, and the updates that led there. Pure.
 
 Every reader that knows an update computes the same ledger from it, because an update says all that it changes. Whether an update
-may be is looked at elsewhere: by home nodes before they sign (:mod:`veil.channel.home`), by readers through their receipts
+is allowed is checked elsewhere: by home nodes before they sign (:mod:`veil.channel.home`), by readers through their receipts
 (:mod:`veil.channel.checking`).
 
 Each update names the digests of the previous update and of the resulting ledger, so the newest update proves the whole state.
@@ -23,8 +23,10 @@ from veil.wire.channel import LEDGER_ROWS_MAX, Attested, LedgerHead, Row, Update
 from veil.wire.codec import digest
 
 TERM_SHIFT = 24
-"""An update's number is the Namespace's generation on the chain, then so many bits that count. Whoever applies the Namespace
-anew begins a new row of numbers, for which no home node has signed anything yet."""
+"""How many bits of an update's number are a counter. The bits above are the Namespace's generation on the chain.
+
+Applying the Namespace again starts a new series of numbers, in which no home node has signed anything yet.
+"""
 
 ROWS_REMEMBERED = 65_536
 
@@ -32,17 +34,17 @@ Key = tuple[int, ObjectId]
 
 
 def next_number(last: int, generation: int) -> int:
-    """After update ``last`` (0 for none), while the Namespace is at ``generation``."""
+    """Returns the number after update ``last`` (0 for none), while the Namespace is at ``generation``."""
     return max(last, generation << TERM_SHIFT) + 1
 
 
 def follows(number: int, last: int) -> bool:
-    """Whether an update with ``number`` can come after ``last``: it is the next one, or the first of a later row."""
+    """True if an update with ``number`` can come after ``last``: it is the next one, or the first of a later series."""
     return number == last + 1 or (number > last and number % (1 << TERM_SHIFT) == 1)
 
 
 def is_first(number: int) -> bool:
-    """Of its row."""
+    """True if ``number`` is the first of its series."""
     return number % (1 << TERM_SHIFT) == 1
 
 
@@ -52,14 +54,14 @@ def _digest_of(row: Row) -> bytes:
 
 
 def state_of(floor: int, rows: Iterable[Row]) -> Digest:
-    """What an update says of the whole ledger after it."""
+    """Returns the digest of a whole ledger, as the update that led to it names it."""
     parts = sorted(map(_digest_of, rows))
     return Digest(hashlib.sha256(b"veil/channel-state.1" + floor.to_bytes(8, "big") + b"".join(parts)).digest())
 
 
 @dataclass(frozen=True, slots=True)
 class Ledger:
-    """One namespace's, as of its ``head``. ``floor``: generations up to it belonged to objects that were dropped."""
+    """Holds one namespace's ledger as of its ``head``. Generations up to ``floor`` belonged to objects that were dropped."""
 
     namespace: NamespaceId
     head: Attested | None = None
@@ -68,23 +70,23 @@ class Ledger:
 
     @property
     def number(self) -> int:
-        """The newest update's; 0 for none."""
+        """Returns the newest update's number; 0 if there is none."""
         return self.head.update.number if self.head else 0
 
     @property
     def digest(self) -> bytes:
-        """The newest update's; empty for none."""
+        """Returns the newest update's digest; empty if there is none."""
         return digest(self.head.update) if self.head else b""
 
     @property
     def end(self) -> LedgerHead:
-        """Of a ledger that has a head."""
+        """Returns the number and digest of the newest update. The ledger must have a head."""
         return LedgerHead(namespace=self.namespace, number=self.number, update=self.digest)
 
     def after(self, update: Update, head: Attested | None = None) -> "Ledger":
-        """The ledger with the next update, which ``head`` attests.
+        """Returns the ledger after the next update, which ``head`` attests.
 
-        Raises Conflict for one that does not follow, Untrusted for one that is not what it says, LimitExceeded.
+        Raises Conflict if the update does not follow, Untrusted if it is inconsistent, and LimitExceeded.
         """
         if not follows(update.number, self.number) or update.before != self.digest or update.namespace != self.namespace:
             raise Conflict(f"update {update.number} does not follow {self.number}", hint="read the newest state, then try again")
@@ -112,19 +114,19 @@ class Ledger:
         return all(self.rows.get((row.kind, ObjectId(row.object_id))) == row for row in rows)
 
     def page(self, after: bytes, count: int) -> tuple[tuple[Row, ...], bool]:
-        """The ``count`` rows that follow the key ``after`` (kind and id as bytes), and whether there are more."""
+        """Returns the ``count`` rows that follow the key ``after`` (kind and id as bytes), and whether there are more."""
         ordered = sorted((key for key in self.rows if key_bytes(key) > after), key=key_bytes)
         return tuple(self.rows[key] for key in ordered[:count]), len(ordered) > count
 
 
 def key_bytes(key: Key) -> bytes:
-    """An object's place in the order of pages."""
+    """Returns an object's key as the bytes by which pages are ordered."""
     return bytes([key[0]]) + key[1]
 
 
 def assembled(head: Attested, floor: int, rows: Iterable[Row]) -> Ledger:
-    """A ledger that was read from another node. Raises Untrusted unless ``head`` is of exactly this state."""
-    found = {(row.kind, ObjectId(row.object_id)): row for row in rows}
-    if head.update.state != state_of(floor, found.values()):
+    """Returns a ledger from parts that another node sent. Raises Untrusted unless ``head`` names exactly this state."""
+    by_key = {(row.kind, ObjectId(row.object_id)): row for row in rows}
+    if head.update.state != state_of(floor, by_key.values()):
         raise Untrusted("a ledger that does not match its newest update")
-    return Ledger(head.update.namespace, head, floor, found)
+    return Ledger(head.update.namespace, head, floor, by_key)

@@ -15,7 +15,7 @@ log = logging.getLogger(__name__)
 
 
 class Ledgers:
-    """What is given to :meth:`take` and :meth:`adopt` was checked."""
+    """Holds this node's ledgers. Callers check what they pass to :meth:`take` and :meth:`adopt`."""
 
     def __init__(self, journal: ChannelJournal, projection: Projection) -> None:
         self._journal = journal
@@ -25,11 +25,11 @@ class Ledgers:
         projection.put_ahead(row for ledger in self._known.values() for row in _object_rows(ledger.rows.values()))
 
     def withdraw(self) -> None:
-        """Out of the projection: the chain has everything."""
+        """Removes the ledgers' objects from the projection, once the chain has all of them."""
         self._projection.put_ahead((), gone=[key for ledger in self._known.values() for key in ledger.rows])
 
     def of(self, namespace: NamespaceId) -> Ledger:
-        """An empty one where nothing was certified yet."""
+        """Returns the namespace's ledger, which is empty if nothing was certified yet."""
         return self._known.get(namespace) or Ledger(namespace)
 
     def half_signed(self, key: Key) -> int:
@@ -43,15 +43,15 @@ class Ledgers:
         return list(self._known.values())
 
     def ends(self) -> tuple[LedgerHead, ...]:
-        """By namespace."""
+        """Returns the end of each ledger, sorted by namespace."""
         return tuple(self._known[namespace].end for namespace in sorted(self._known))
 
     def subscribe(self, callback: Callable[[NamespaceId], None]) -> None:
-        """Called with the namespace whose ledger has moved on."""
+        """Registers ``callback``, which is called with the namespace whenever a ledger advances."""
         self._subscribers.append(callback)
 
     def take(self, attested: Attested) -> Ledger:
-        """The next update of its ledger. Raises what :meth:`veil.channel.ledger.Ledger.after` raises, StorageUnavailable."""
+        """Applies a ledger's next update. Raises what :meth:`veil.channel.ledger.Ledger.after` raises, and StorageUnavailable."""
         update = attested.update
         before = self.of(update.namespace)
         after = before.after(update, attested)
@@ -62,13 +62,13 @@ class Ledgers:
         return after
 
     def adopt(self, ledger: Ledger) -> None:
-        """A later state of a ledger, whole."""
+        """Replaces a ledger as a whole with a later state."""
         gone = [key for key in self.of(ledger.namespace).rows if key not in ledger.rows]
         self._journal.put(ledger)
         self._keep(ledger, ledger.rows.values(), gone)
 
     def confirm(self, attested: Attested) -> None:
-        """More receipts for the newest update of a ledger."""
+        """Stores more receipts for the newest update of a ledger."""
         ledger = self.of(attested.update.namespace)
         if ledger.head is None or digest(attested.update) != ledger.digest or ledger.head == attested:
             return
@@ -84,7 +84,7 @@ class Ledgers:
 
 
 def _object_rows(rows: Iterable[Row]) -> list[ObjectRow]:
-    """As the projection has them. Whose they are follows from the chain."""
+    """Converts a ledger's rows to the projection's. The owner stays empty, because it follows from the chain."""
     return [
         ObjectRow(
             kind=row.kind,

@@ -11,11 +11,11 @@ from veil.wire.objects import KINDS
 from veil.wire.policy import has_standby_channel
 
 PLACED = (KINDS["Workload"],)
-"""Whoever may write these may write every kind."""
+"""An account that may write these kinds may write every kind."""
 
 
 class Members:
-    """Of the present moment."""
+    """Answers questions about members and home nodes as of now."""
 
     def __init__(self, mesh: Mesh, projection: Projection, stands: Callable[[], bool]) -> None:
         self._mesh = mesh
@@ -34,7 +34,7 @@ class Members:
         return not self.is_standby or (self.stands() and block == self.block)
 
     def series(self, namespace: NamespaceId) -> int:
-        """Returns what the next update's number begins with."""
+        """Returns the series of the next update's number: the last block on standby, and else the Namespace's generation."""
         return self.block if self.is_standby else self.generation(namespace)
 
     def organisations(self) -> tuple[Seat, ...]:
@@ -42,7 +42,7 @@ class Members:
         return organisation_seats(self._projection)
 
     def reachable_organisations(self) -> list[Seat]:
-        """Returns those that are alive; all, if those are too few: a busy member is suspected, and still answers."""
+        """Returns the seats that are alive, or all if those are no majority: a busy member is suspected, and still answers."""
         seats, alive = self.organisations(), self.alive()
         return [seat for seat in seats if seat.peer in alive] if self.hears_majority() else list(seats)
 
@@ -53,12 +53,12 @@ class Members:
 
     @property
     def block(self) -> int:
-        """The newest one here."""
+        """Returns the number of the newest block that this node has."""
         tip = self._projection.tip()
         return tip.number if tip else 0
 
     def generation(self, namespace: NamespaceId) -> int:
-        """That of the Namespace on the chain; 0 for none."""
+        """Returns the Namespace's generation on the chain; 0 if it does not exist."""
         row = self._projection.object(KINDS["Namespace"], namespace_object_id(namespace))
         return row.generation if row else 0
 
@@ -67,22 +67,22 @@ class Members:
         return self.organisations() if self.is_standby else Authority(self._projection, self.block).seats(namespace)
 
     def alive(self) -> list[PeerId]:
-        """All members that answer, this node first."""
+        """Returns all members that are alive, this node first."""
         others = self._mesh.members()
-        return [self.own, *(one.peer for one in others if one.state is PeerState.ALIVE and one.peer != self.own)]
+        return [self.own, *(member.peer for member in others if member.state is PeerState.ALIVE and member.peer != self.own)]
 
     @property
     def are_unknown(self) -> bool:
-        """Whether there are others of which nobody can say yet whether they are alive."""
-        return any(one.state is PeerState.SUSPECT and not one.is_small for one in self._mesh.members())
+        """True if some member that is not small is suspected, so that it is not known yet whether it is alive."""
+        return any(member.state is PeerState.SUSPECT and not member.is_small for member in self._mesh.members())
 
     def settler(self, namespace: NamespaceId) -> PeerId | None:
-        """Who writes to the chain what a channel leaves: the first that is alive and may, home nodes before others."""
-        standing, alive = Authority(self._projection, self.block), set(self.alive()) - standing_aside(self._mesh.members())
-        homes = [seat.peer for seat in standing.seats(namespace) if seat.peer in alive]
+        """Returns the node that writes a channel's objects to the chain: the first that is alive and may, home nodes first."""
+        authority, alive = Authority(self._projection, self.block), set(self.alive()) - standing_aside(self._mesh.members())
+        homes = [seat.peer for seat in authority.seats(namespace) if seat.peer in alive]
         for peer in (*homes, *sorted(alive)):
             row = self._projection.node(peer)
             operator = row.confirmed_operator if row is not None else None
-            if operator is not None and standing.may_write(namespace, operator, PLACED):
+            if operator is not None and authority.may_write(namespace, operator, PLACED):
                 return peer
         return None

@@ -19,17 +19,20 @@ from veil.wire.channel import ROWS_MAX, Attested, Row
 log = logging.getLogger(__name__)
 
 TRIES = 6
-"""Each lost to another writer, whose update was helped through or read."""
+"""How often a writer tries. After it loses to another writer, it completes or reads that writer's update."""
 
 PAUSE_S = 0.05
-"""After a lost one, times a random number up to twice as large with each: two writers would meet again."""
+"""The pause after a lost attempt is this times a random number whose range doubles each time, so that writers drift apart."""
 
 Outcomes = tuple[Generation | VeilError, ...]
 
 
 class Proposing:
-    """``spread`` is given every update that came to count here. ``used`` reads the last generation that the registry gave an
-    object."""
+    """Proposes updates, and completes those of other writers.
+
+    ``spread`` gets every update that this node has got certified. ``used`` reads the last generation that the registry gave an
+    object.
+    """
 
     def __init__(
         self,
@@ -52,23 +55,26 @@ class Proposing:
         self._batchers: dict[NamespaceId, Batcher[ObjectChange, Generation]] = {}
 
     async def close(self) -> None:
-        """Whoever waits gets ChainUnavailable: what was proposed may still come to count."""
+        """Stops proposing. Waiting callers get ChainUnavailable, and what they proposed may still be certified."""
         for batcher in self._batchers.values():
             await batcher.close()
 
     async def __call__(self, change: ObjectChange) -> Generation:
-        """The object's new generation, once a majority has signed. Raises TooFewReceipts, Conflict, Forbidden, LimitExceeded."""
+        """Returns the object's new generation once a majority has signed.
+
+        Raises TooFewReceipts, Conflict, Forbidden, LimitExceeded.
+        """
         namespace = namespace_of(change.object_id)
         if namespace not in self._batchers:
             self._batchers[namespace] = Batcher(self._leave, most=ROWS_MAX, name="propose an update")
         return await self._batchers[namespace](change)
 
     async def finish(self, proposal: Attested, *, insist: bool = False) -> None:
-        """Help an update through, whoever wrote it. Raises as :class:`veil.channel.collecting.Collecting`."""
+        """Gets an update of any writer certified, and spreads it. Raises as :class:`veil.channel.collecting.Collecting` does."""
         self._forks.see(proposal)
         certified, namespace = await self._collecting(proposal, insist=insist), proposal.update.namespace
         if self._is_known(certified):
-            return  # somebody else helped it through, and told
+            return  # another node has completed it, and spread it
         if self._ledgers.of(namespace).digest != certified.update.before:
             for seat in self._members.seats(namespace):
                 await self._catching_up.read(seat.peer, namespace)
@@ -80,21 +86,21 @@ class Proposing:
         return certified.update.number <= self._ledgers.of(certified.update.namespace).number
 
     async def _leave(self, changes: Sequence[ObjectChange]) -> list[Generation | Exception]:
-        """Each object once in an update: what is wanted of one twice goes into the next."""
+        """Proposes a batch of changes. An update has each object once, so a second change to it goes into the next update."""
         outcomes: dict[int, Generation | Exception] = {}
-        while left := [index for index in range(len(changes)) if index not in outcomes]:
-            first = {changes[index].key: index for index in reversed(left)}
+        while remaining := [index for index in range(len(changes)) if index not in outcomes]:
+            first = {changes[index].key: index for index in reversed(remaining)}
             indices = sorted(first.values())
-            found = await self._propose([changes[index] for index in indices])
-            outcomes |= dict(zip(indices, found, strict=True))
+            batch_outcomes = await self._propose([changes[index] for index in indices])
+            outcomes |= dict(zip(indices, batch_outcomes, strict=True))
         return [outcomes[index] for index in range(len(changes))]
 
     async def _propose(self, changes: Sequence[ObjectChange]) -> Outcomes:
-        """What became of each. Raises what keeps all of them back."""
+        """Returns the outcome of each change. Raises an error that prevents all of them."""
         namespace = namespace_of(changes[0].object_id)
         changes = await asyncio.gather(*(self._with_used(change) for change in changes))
         own: dict[tuple[Row, ...], Outcomes] = {}
-        """By the rows of updates that were proposed here: others may have helped one through."""
+        """Holds the outcomes by the rows of each update that was proposed here: others may have completed one."""
         insist = False
         for attempt in range(TRIES):
             if attempt:
@@ -120,19 +126,19 @@ class Proposing:
                 await self.finish(proposal, insist=insist)
                 return drafted.outcomes
             except Taken as error:
-                insist = not await self._helps(error.instead)
+                insist = not await self._try_to_finish(error.instead)
             except LedgerBehind as error:
                 await self._catching_up.read(error.peer, namespace)
         raise TooFewReceipts("other writers use the same namespace all the time")
 
     def _may_have_counted(self, proposed: tuple[Row, ...]) -> bool:
-        """True if another node may have helped these rows through before later updates replaced some."""
+        """True if another node may have got these rows certified before later updates replaced some."""
         rows = self._ledgers.of(namespace_of(proposed[0].object_id)).rows
         pairs = [(own, rows.get((own.kind, ObjectId(own.object_id)))) for own in proposed]
         return all(now is not None and (now == own or now.generation > own.generation) for own, now in pairs)
 
-    async def _helps(self, other: Attested) -> bool:
-        """Whether another writer's update came to count."""
+    async def _try_to_finish(self, other: Attested) -> bool:
+        """Completes another writer's update. True if it is then certified."""
         try:
             await self.finish(other)
         except (Refused, TooFewReceipts) as error:
@@ -141,5 +147,5 @@ class Proposing:
         return True
 
     async def _with_used(self, change: ObjectChange) -> ObjectChange:
-        """An object that is to be made goes on from where one of its name ended."""
+        """Adds the registry's last generation to a change that creates an object, so that it continues from a deleted one."""
         return change if change.expected else replace(change, used=await self._used(change.key))

@@ -16,7 +16,7 @@ from veil.types import PeerId
 log = logging.getLogger(__name__)
 
 STANDS = "channel-stands/1"
-"""The question is empty. The answer is the last block in 8 bytes, and empty while blocks come."""
+"""This request is empty. The answer is the last block's number in 8 bytes, or empty while blocks come."""
 
 ASK_DEADLINE_S = 2.0
 ASK_AGAIN_S = 0.5

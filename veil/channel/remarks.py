@@ -4,22 +4,22 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
-_HEARD: ContextVar[list[str] | None] = ContextVar("remarks", default=None)
+_REMARKS: ContextVar[list[str] | None] = ContextVar("remarks", default=None)
 
 
 @contextmanager
 def remarks_heard() -> Iterator[list[str]]:
-    """Collects what is remarked within, also in tasks that are begun there. Each text once."""
-    heard: list[str] = []
-    token = _HEARD.set(heard)
+    """Collects the remarks that are made in its body, also in tasks that are started there. Each text appears once."""
+    remarks: list[str] = []
+    token = _REMARKS.set(remarks)
     try:
-        yield heard
+        yield remarks
     finally:
-        _HEARD.reset(token)
+        _REMARKS.reset(token)
 
 
 def remark(text: str) -> None:
-    """Nobody hears it outside of :func:`remarks_heard`."""
-    heard = _HEARD.get()
-    if heard is not None and text not in heard:
-        heard.append(text)
+    """Adds a warning to the answer of the present write. Outside of :func:`remarks_heard` it does nothing."""
+    remarks = _REMARKS.get()
+    if remarks is not None and text not in remarks:
+        remarks.append(text)

@@ -31,13 +31,13 @@ RECORDING_TRIES = 8
 
 
 def next_envelopes(last: int, seen: ObjectRow | None, envelope: bytes, *, to: int) -> list[bytes]:
-    """What to apply after generation ``last`` of the registry, so that the object has ``envelope`` in generation ``to``.
+    """Returns the envelopes to apply after the registry's generation ``last``, so that generation ``to`` has ``envelope``.
 
-    ``seen``: as it counts now. Between, its template is there from the generation on in which it last changed: readers go by
-    that one.
+    ``seen`` is the object as it counts now. The envelopes are empty before the generation in which the template last changed,
+    because readers go by that generation.
     """
-    kept = seen is not None and same_template(seen.envelope, envelope)
-    since = seen.template_generation if seen is not None and kept else to
+    is_same_template = seen is not None and same_template(seen.envelope, envelope)
+    since = seen.template_generation if seen is not None and is_same_template else to
     return [envelope if number >= since else b"" for number in range(last + 1, to + 1)]
 
 
@@ -48,7 +48,7 @@ def _was_overtaken(error: BaseException) -> bool:
 def _missing(row: Row, last: int) -> list[bytes]:
     """Returns the envelopes that the registry lacks after generation ``last``.
 
-    It also counts those of a deleted object: the next one of that name then begins where the deletion no longer hides it.
+    A deleted object gets its generations too, so that the next object of that name begins where the deletion does not hide it.
     """
     if not row.envelope:
         return [b""] * (row.generation - 1 - last) if row.template_block == EVERY_BLOCK else []
@@ -56,7 +56,7 @@ def _missing(row: Row, last: int) -> list[bytes]:
 
 
 class Settling:
-    """Writes on the chain what may be ahead of it. Implements :class:`veil.chain.ports.Objects`."""
+    """Writes objects to the chain that may be ahead of it in the channel. Implements :class:`veil.chain.ports.Objects`."""
 
     def __init__(self, chain: ObjectChain, projection: Projection) -> None:
         self._chain = chain
@@ -70,9 +70,9 @@ class Settling:
         reraise=True,
     )
     async def record(self, row: Row) -> None:
-        """Has the chain say what a standby channel's ``row`` says, under the same generation.
+        """Writes a standby channel's ``row`` to the chain, under the same generation.
 
-        No transaction goes beyond that generation, so one that the next standstill catches overtakes no later write.
+        No transaction goes beyond that generation. So if the next standstill delays one, it overtakes no later write.
         """
         key = (row.kind, ObjectId(row.object_id))
         async with self._recording.setdefault(key, asyncio.Lock()):
@@ -116,9 +116,10 @@ class Settling:
     async def apply(
         self, kind: int, object_id: ObjectId, expected: Generation, envelope: bytes, *, finalizers: int | None = None, tried: bool
     ) -> Generation:
-        """The new generation. ``tried``: home nodes were asked first, and some may have signed for the next one of the channel.
+        """Applies an object by a transaction, and returns its new generation.
 
-        ``finalizers`` None: those that it has.
+        ``tried`` says that home nodes were asked first, so some may have signed for the channel's next generation. If
+        ``finalizers`` is None, the object keeps those that it has.
         """
         seen = self._projection.object(kind, object_id)
         if (seen.generation if seen else 0) != expected:
@@ -129,15 +130,15 @@ class Settling:
         state = await self._chain.object_state(kind, object_id)
         last = max(state.generation, self._projection.last_generation(kind, object_id))
         envelopes = next_envelopes(state.generation, seen, envelope, to=on_chain(in_channel(last) if tried else last))
-        kept = state.finalizers if finalizers is None else finalizers
-        return await self._chain.apply_in_order(kind, object_id, state, envelopes, finalizers=kept)
+        new_finalizers = state.finalizers if finalizers is None else finalizers
+        return await self._chain.apply_in_order(kind, object_id, state, envelopes, finalizers=new_finalizers)
 
     async def settle(self, row: ObjectRow) -> Generation:
-        """Have the chain say what counts of an object anyway."""
+        """Writes an object to the chain as it already counts through the channel."""
         return await self.apply(row.kind, row.object_id, row.generation, row.envelope, tried=True)
 
     async def delete_object(self, kind: int, object_id: ObjectId, expected: Generation) -> None:
-        """Delete an object on the chain, which first has to know all of its generations."""
+        """Deletes an object on the chain, which first has to know all of its generations."""
         seen, anchored = self._projection.object(kind, object_id), self._projection.anchored_object(kind, object_id)
         if kind == NAMESPACE:
             await self._empty(namespace_of(object_id))
@@ -146,7 +147,10 @@ class Settling:
         await self._chain.delete_object(kind, object_id, expected)
 
     async def _empty(self, namespace: NamespaceId) -> None:
-        """The registry counts the objects that it knows. Raises Conflict when there are others."""
+        """Prepares a namespace for deletion: deletes on the chain the objects that the channel has deleted.
+
+        Raises Conflict if objects remain. The registry cannot check that, because it counts only the objects that it knows.
+        """
         inside = [row for row in self._projection.objects() if namespace_of(row.object_id) == namespace and row.kind != NAMESPACE]
         if inside:
             raise Conflict(f"namespace 0x{namespace.hex()} has {len(inside)} objects", hint="delete its objects first")
@@ -155,5 +159,5 @@ class Settling:
                 await self.delete_hidden(row)
 
     async def delete_hidden(self, row: ObjectRow) -> None:
-        """An object that the chain still has, as ``row``, and that the channel has deleted."""
+        """Deletes an object that the chain still has, as ``row``, and that the channel has deleted."""
         await self._chain.delete_object(row.kind, row.object_id, row.generation)

@@ -10,7 +10,7 @@ from veil.wire.channel import Update
 from veil.wire.codec import digest
 
 REMEMBERED = 4096
-"""Signers of signatures: each certificate comes to a node from several others."""
+"""How many recovered signers are cached: each certificate reaches a node from several others."""
 
 _FIELDS = [
     {"name": "namespace", "type": "bytes16"},
@@ -26,7 +26,7 @@ _DOMAIN = [
 
 
 class ChannelSignatures:
-    """For one contract. ``signer``: this node's operator."""
+    """Makes and checks the signatures for one channel's contract. ``signer`` is this node's operator."""
 
     def __init__(self, chain_id: int, channel: Address, signer: Signer) -> None:
         self._chain_id = chain_id
@@ -35,19 +35,19 @@ class ChannelSignatures:
         self.account = signer.address
 
     async def write(self, update: Update) -> bytes:
-        """Its writer's: this account wants it."""
+        """Returns the writer's signature, which says that this account proposes ``update``."""
         return await self._signer.sign_typed(self._message("Update", update))
 
     async def receive(self, update: Update) -> bytes:
-        """A home node's receipt: it has stored ``update``, and signs for no other one with its number."""
+        """Returns a home node's receipt, which says that it has stored ``update`` and signs for no other with its number."""
         return await self._signer.sign_typed(self._message("Receipt", update))
 
     def writer_of(self, update: Update, signature: bytes) -> Address | None:
-        """Who wants it; None for what is no signature."""
+        """Returns the account that signed ``update`` as its writer; None if the bytes are no signature."""
         return self._signer_of("Update", update, signature)
 
     def receiver_of(self, update: Update, signature: bytes) -> Address | None:
-        """Whose receipt that is; None for what is none."""
+        """Returns the account that gave this receipt; None if the bytes are no signature."""
         return self._signer_of("Receipt", update, signature)
 
     @lru_cache(maxsize=REMEMBERED)  # noqa: B019 - there is one of these for as long as the node runs

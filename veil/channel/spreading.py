@@ -23,11 +23,11 @@ CERTIFIED = "channel-certified/1"
 TELL_DEADLINE_S = 3.0
 
 AT_ONCE = 32
-"""Members that are told at a time."""
+"""To how many members an update is sent at a time."""
 
 
 class Spreading:
-    """Tells others, and hears them."""
+    """Sends certified updates to other members, and receives theirs."""
 
     def __init__(
         self,
@@ -52,7 +52,7 @@ class Spreading:
         await self._tasks.close()
 
     def tell(self, attested: Attested) -> None:
-        """Everybody who is there. Returns at once."""
+        """Sends the update to every member that is alive, in the background."""
         self._tasks.start(self._tell_all(encode(attested)), name="spread an update")
 
     async def _tell_all(self, payload: bytes) -> None:
@@ -60,7 +60,7 @@ class Spreading:
 
         async def tell(peer: PeerId) -> None:
             async with at_once:
-                await self._reaches(peer, payload)
+                await self._send_to(peer, payload)
 
         await asyncio.gather(*(tell(peer) for peer in self._members.alive() if peer != self._members.own))
 
@@ -69,11 +69,12 @@ class Spreading:
         head = self._ledgers.of(namespace).head
         assert head is not None, "a ledger without an update"
         seats, payload = self._members.reachable_organisations(), encode(head)
-        count = sum(await asyncio.gather(*(self._reaches(seat.peer, payload) for seat in seats)))
+        count = sum(await asyncio.gather(*(self._send_to(seat.peer, payload) for seat in seats)))
         if count < majority(self._members.organisations()):
             raise TooFewReceipts(f"only {count} organisations have the update")
 
-    async def _reaches(self, peer: PeerId, payload: bytes) -> bool:
+    async def _send_to(self, peer: PeerId, payload: bytes) -> bool:
+        """Sends an update to one member. True if the member has answered."""
         try:
             await self._mesh.request(peer, CERTIFIED, payload, deadline_s=TELL_DEADLINE_S)
         except VeilError as error:

@@ -38,8 +38,10 @@ NAMESPACE = KINDS["Namespace"]
 
 
 class Standby:
-    """Implements :class:`veil.chain.ports.Objects`. Raises ChainStands for what has to wait, and DeadlineExceeded for a
-    write that may yet count."""
+    """Implements :class:`veil.chain.ports.Objects`.
+
+    Raises ChainStands for a write that has to wait, and DeadlineExceeded for one that may still take effect.
+    """
 
     def __init__(
         self,
@@ -91,7 +93,7 @@ class Standby:
         await self._chain.delete_object(kind, object_id, expected)
 
     async def _write(self, change: ObjectChange, finalizers: int) -> Generation:
-        """A write that the beginning or the end of a standstill interrupts takes the other way."""
+        """Writes by a transaction or through the channel. If a standstill begins or ends meanwhile, it tries the other way."""
         way = self._way()
         try:
             return await way(change, finalizers)

@@ -11,7 +11,7 @@ from veil.store.projection import Projection
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ChannelState:
-    """Holds what an update is judged by: the registry, its members, the ledgers, their signatures, and the known forks."""
+    """Holds what a node needs to judge an update: the registry, its members, the ledgers, their signatures, and known forks."""
 
     projection: Projection
     members: Members

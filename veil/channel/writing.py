@@ -49,9 +49,10 @@ class Writing:
         return await self._settling.apply(kind, object_id, expected, envelope, finalizers=finalizers, tried=not obstacle)
 
     async def delete_object(self, kind: int, object_id: ObjectId, expected: Generation) -> None:
-        """As :meth:`apply_object`. What has finalizers is deleted on the chain, which holds it until they are gone.
+        """Deletes an object, and returns as :meth:`apply_object` does.
 
-        So is what leaves data behind: nodes know of that data from the chain's events.
+        An object with finalizers is deleted on the chain, which keeps it until they are gone. So is an object that leaves data
+        behind, because nodes learn of that data from the chain's events.
         """
         rows = filter(None, (self._projection.object(kind, object_id), self._projection.anchored_object(kind, object_id)))
         if kind != NAMESPACE and not any(map(leaves_data_behind, rows)) and not await self._obstacle(kind, object_id, 0):
@@ -63,7 +64,7 @@ class Writing:
         await self._settling.delete_object(kind, object_id, expected)
 
     async def _obstacle(self, kind: int, object_id: ObjectId, finalizers: int) -> str:
-        """Why this change belongs on the chain; empty when it does not."""
+        """Returns why this change has to go to the chain; empty if it does not."""
         anchored, ledger = self._projection.anchored_object(kind, object_id), self._ledgers.of(namespace_of(object_id))
         if kind in WITH_FINALIZERS:
             held = (await self._chain.object_state(kind, object_id)).finalizers if anchored is not None else 0
