@@ -28,10 +28,10 @@ log = logging.getLogger(__name__)
 
 REPEATED_BLOCKS = 1000
 REPEATED_BYTES = 1 << 20
-"""One height repeats old blocks until it has so many, or this size."""
+"""One of CometBFT's heights repeats old blocks until it has this many, or this size."""
 
 REMOVAL_WAITS_BLOCKS = 10
-"""After so many blocks without a removal that is due, a validator votes only for a block with it.
+"""Once a due removal has been left out of this many blocks, a validator votes only for a block that has it.
 
 One of three validators could otherwise keep the chain running on its own proposals, which never remove it.
 """
@@ -60,11 +60,11 @@ class ChainApplication:
         self._registry = RegistryReader(geth, genesis.registry)
         self._decided = 0
         """The number of the last block that CometBFT has delivered."""
-        self._not_new: set[bytes] = set()
+        self._welcomed: set[bytes] = set()
         self._parties: tuple[int, list[ChainParty]] = (-1, [])
-        """The organisations at one block: a member can send any number of removals that have to be checked."""
+        """Caches the organisations at one block, because a member can send any number of removals that have to be checked."""
         self._overdue_at: dict[int, int] = {}
-        """The last block that may leave out the bars with each number."""
+        """Maps the number of each pending list of barred organisations to the last block that may omit that list."""
 
     @property
     def membership(self) -> ChainMembership:
@@ -72,7 +72,7 @@ class ChainApplication:
 
     @property
     def member_ids(self) -> set[str]:
-        """Returns the members' machines. One that has left stays for as long as the chain may need its vote."""
+        """Returns CometBFT's ids of the members' machines. One that has left stays for as long as the chain may need its vote."""
         recent = range(self.head.number - TAKES_BLOCKS - 1, self.head.number + 1)
         return set(map(comet_id, {peer for number in recent for peer in self._history.after(number).peers}))
 
@@ -89,7 +89,7 @@ class ChainApplication:
         return peer in self.member_ids or peer in self._files.read_peers()
 
     async def resume(self) -> tuple[int, bytes]:
-        """Asks for geth's newest block again: a crash may have come before its membership was stored, here or in CometBFT."""
+        """Has CometBFT replay geth's newest block: a crash may have come before its membership was stored, here or there."""
         self.head = await self._geth.block()
         await self._geth.make_final(self.head)
         if self.head.number <= self._genesis.start.number:
@@ -111,7 +111,7 @@ class ChainApplication:
 
     async def propose(self, waiting: Sequence[bytes]) -> list[bytes]:
         if self._decided < self._genesis.start.number:
-            return await self._repeated()
+            return await self._repeat_old_blocks()
         if next_time_s(self.head, self._clock.now_s()) > self._clock.now_s() + LEAD_S:
             await asyncio.sleep(self._applied_s + self._pace.busy_s - self._clock.monotonic_s())
         time_s = next_time_s(self.head, self._clock.now_s())
@@ -119,9 +119,9 @@ class ChainApplication:
         return [BlockProposal((block,), await self._removal_among(waiting)).to_bytes()]
 
     async def accepts(self, transactions: Sequence[bytes]) -> bool:
-        if why := await self._objection(transactions):
-            log.warning("voting against a proposal for block %d: %s", self._decided + 1, why)
-        return not why
+        if reason := await self._objection(transactions):
+            log.warning("voting against a proposal for block %d: %s", self._decided + 1, reason)
+        return not reason
 
     async def finalise(self, height: int, transactions: Sequence[bytes]) -> tuple[list[tuple[bytes, int]], bytes]:
         proposal = proposal_in(transactions)
@@ -136,8 +136,8 @@ class ChainApplication:
         if block.number > start and (block.transactions or proposal.removal or block.number == start + 1):
             lost = proposal.removal.lost if proposal.removal else ()
             bars = proposal.removal.bars if proposal.removal and proposal.removal.bars else before.bars
-            named = await self._registry.membership(bars.organisations) or before
-            self._history.record(block.number, before.following(named, lost, bars))
+            in_registry = await self._registry.membership(bars.organisations) or before
+            self._history.record(block.number, before.following(in_registry, lost, bars))
         return self._history.after(block.number).powers_since(before), self._hash()
 
     async def signed_twice(self, validator: str, height: int) -> None:
@@ -147,7 +147,10 @@ class ChainApplication:
             replace_file(self._files.signed_twice(owner.organisation), str(height).encode())
 
     def _hash(self) -> bytes:
-        """Returns a value that changes until a new membership is in force, because CometBFT then goes on without a pause.
+        """Returns the application's hash for CometBFT.
+
+        It changes with each block until a new membership is in force, because CometBFT makes the next block without a pause
+        whenever the hash has changed.
 
         It need not cover the state: each block names its state's root, and geth checks that.
         """
@@ -172,10 +175,14 @@ class ChainApplication:
         if (proposal := proposal_in(transactions)) is None:
             return "it is malformed"
         if self._decided < self._genesis.start.number:
-            return "" if list(transactions) == await self._repeated() else "it does not repeat the blocks that this machine has"
+            return (
+                ""
+                if list(transactions) == await self._repeat_old_blocks()
+                else "it does not repeat the blocks that this machine has"
+            )
         block, *more = proposal.blocks
-        if why := "it has several blocks" if more else objection(block, self.head, self._clock.now_s()):
-            return why
+        if reason := "it has several blocks" if more else objection(block, self.head, self._clock.now_s()):
+            return reason
         if block.grants != await self._grants(block.time_s):
             return "it gives other allowances than are due"
         if proposal.removal and not await self._is_due(proposal.removal):
@@ -184,7 +191,8 @@ class ChainApplication:
             return "it leaves out a removal that a majority has signed"
         return await self._geth.execute(block)
 
-    async def _repeated(self) -> list[bytes]:
+    async def _repeat_old_blocks(self) -> list[bytes]:
+        """Returns the proposal that repeats the next blocks from before a recovery; empty if this machine lacks one of them."""
         blocks, size = [], 0
         for number in range(self._decided + 1, self._genesis.start.number + 1)[:REPEATED_BLOCKS]:
             if number > self.head.number:
@@ -196,16 +204,20 @@ class ChainApplication:
 
     async def _grants(self, time_s: int) -> tuple[Grant, ...]:
         minutes = time_s // 60 - self.head.time_s // 60
-        accounts = {one: await self._geth.account(one) for one in self.membership.accounts if minutes or one not in self._not_new}
+        accounts = {
+            account: await self._geth.account(account)
+            for account in self.membership.accounts
+            if minutes or account not in self._welcomed
+        }
         if not accounts:
             return ()
-        self._not_new |= {one for one, state in accounts.items() if not state.is_new}
+        self._welcomed |= {account for account, state in accounts.items() if not state.is_new}
         meter = await self._geth.account(allowance.METER)
         return allowance.grants(accounts, minutes=minutes, metered_gwei=meter.gwei, age_s=time_s - self._genesis.time_s)
 
     async def _removal_among(self, transactions: Sequence[bytes]) -> SignedRemoval | None:
         try:
-            first = next((one for one in transactions if one.startswith(_REMOVAL)), b"")
+            first = next((transaction for transaction in transactions if transaction.startswith(_REMOVAL)), b"")
             removal = msgspec.json.decode(first, type=SignedRemoval)
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
             return None

@@ -1,6 +1,6 @@
-"""Names one block of the chain, so that a joiner tells the members' chain from a second history of the founder's first key.
+"""Names one block, by which a joiner tells the members' chain from a second history made with the founder's first key.
 
-The hash is CometBFT's. It also covers who validated, which the hash of geth's block does not.
+The hash is CometBFT's. It also covers the validators, which the hash of geth's block does not.
 """
 
 from pathlib import Path

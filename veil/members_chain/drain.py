@@ -15,7 +15,7 @@ ANSWER_DEADLINE_S = 30.0
 
 
 class Withdrawal(msgspec.Struct, frozen=True):
-    """Says how far this machine's validator has got. A machine without one is Withdrawn."""
+    """Says how far the withdrawal of this machine's validator has got. A machine without a validator is Withdrawn."""
 
     state: Literal["Withdrawing", "Withdrawn", "Stays"]
     reason: str = ""
@@ -25,7 +25,7 @@ WITHDRAWING, WITHDRAWN = Withdrawal("Withdrawing"), Withdrawal("Withdrawn")
 
 
 def ask_to_withdraw(directory: Path, now_s: float) -> Withdrawal:
-    """Returns the service's answer so far."""
+    """Asks the chain's service to withdraw the validator, and returns its answer so far."""
     files = ChainFiles(directory)
     if not files.genesis.exists():
         return WITHDRAWN
@@ -50,7 +50,7 @@ def may_validate(directory: Path) -> bool:
 
 
 def answer_drain(files: ChainFiles, answer: Withdrawal) -> None:
-    """Does nothing without a drain. Raises OSError."""
+    """Writes the service's answer for the node. Does nothing without a drain. Raises OSError."""
     content = msgspec.json.encode(answer)
     if files.drain.exists() and files.drain.read_bytes() != content:
         replace_file(files.drain, content)

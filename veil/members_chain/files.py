@@ -45,12 +45,15 @@ class ChainFiles:
         self.peers = self.root / "peers.json"
         self.validator_key = self.root / "validator.key"
         self.restored = self.root / "restored"
-        """Exists from a restore until the machine is level with other members. Until then its blocks may be long outdated."""
+        """This file exists from a restore until the machine has caught up with the others.
+
+        Until then its blocks may be outdated.
+        """
         self.geth = self.root / "data" / "geth"
         self.drain = self.root / "data" / "drain.json"
         self.free_space = self.root / "data" / "free-space.json"
         self.programs = self.root / "programs"
-        """Has what geth and CometBFT write beside their databases. The names of their sockets are links into it."""
+        """This folder has what geth and CometBFT write beside their databases. Their sockets' paths are links into it."""
         self.geth_socket = self.root / "geth.sock"
         self.comet_socket = self.root / "cometbft.sock"
         self.abci_socket = self.root / "abci.sock"

@@ -29,7 +29,7 @@ def make_genesis(directory: Path, name: str, registry: Address, funded: Iterable
         replace_file(files.genesis, Genesis(name, secrets.choice(CHAIN_IDS), int(time.time()), registry, funds, start).to_bytes())
     genesis = files.read_genesis()
     if (genesis.name, genesis.registry) != (name, registry):
-        raise _another_chain(files)
+        raise _another_chain_error(files)
     return genesis
 
 
@@ -47,12 +47,12 @@ def prepare(
     Other members reach this machine at ``host``. Each of ``peers`` has a HOST or a HOST:PORT.
     """
     files, address = ChainFiles(directory), ChainAddress(host, port, rpc_port)
-    known = {comet_id(peer): with_port(where, PORT) for peer, where in peers}
-    for where in (with_port(host, port), *known.values()):
-        if not re.fullmatch(HOST_AND_PORT, where):
-            raise ConfigInvalid(f"{where!r} is not the address of a machine", hint="give a host name or an IP address")
+    known = {comet_id(peer): with_port(peer_address, PORT) for peer, peer_address in peers}
+    for peer_address in (with_port(host, port), *known.values()):
+        if not re.fullmatch(HOST_AND_PORT, peer_address):
+            raise ConfigInvalid(f"{peer_address!r} is not the address of a machine", hint="give a host name or an IP address")
     if files.genesis.exists() and files.read_genesis() != genesis:
-        raise _another_chain(files)
+        raise _another_chain_error(files)
     replace_file(files.genesis, genesis.to_bytes())
     if not files.address.exists():  # its operator may have edited it
         replace_file(files.address, msgspec.json.format(msgspec.json.encode(address)))
@@ -60,5 +60,5 @@ def prepare(
     return files.read_address().rpc_url
 
 
-def _another_chain(files: ChainFiles) -> Conflict:
+def _another_chain_error(files: ChainFiles) -> Conflict:
     return Conflict(f"{files.root} holds another chain", hint="use another directory")

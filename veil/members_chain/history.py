@@ -1,6 +1,6 @@
 """Remembers the membership after each block that changed it, because geth keeps only recent states.
 
-All of it follows from the blocks, so a replay writes the same again.
+Keeps one file for each change of the membership since consensus began. Raises OSError.
 """
 
 import bisect

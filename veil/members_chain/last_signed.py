@@ -1,8 +1,8 @@
 """Keeps a validator from signing a step twice, also after its machine was restored from a backup.
 
 CometBFT signs nothing at or before the step in its file, but a machine cannot know that this file is old. So after each start it
-first follows the chain without its key. Once it is level with the other validators and has the votes that they hold, its own
-among them, the file is moved up to that step. The key stays the same, so a chain that waits for this validator goes on.
+first follows the chain without its key. Once it has caught up with the other validators and has the votes that they hold, its own
+among them, the file is advanced to that step. The key stays the same, so a chain that waits for this validator goes on.
 """
 
 import json
@@ -20,14 +20,14 @@ LEVEL_S = 2.0
 """How long the others get to send the votes that they hold."""
 
 FRESH_HEIGHTS = 3
-"""A busy chain rests at no height. Once it has made so many in step with this machine, the key has not signed the next."""
+"""A busy chain never rests. After this many heights in step with this machine, the key cannot have signed the next one."""
 
 PATIENCE_S = 15.0
-"""How long the machine waits for more validators than a block needs, and the only validator for newer blocks than its own."""
+"""How long the machine waits for more validators than a block needs, and how long a sole validator waits for newer blocks."""
 
 
 class ListeningPeriod:
-    """Decides when the validator with ``key`` has heard enough.
+    """Decides when the validator with ``key`` has heard enough to know the last step that it may have signed.
 
     ``signed`` is the step in its file. It ``is_alone`` if it knows of no other machine. One that ``is_restored`` always
     waits for another machine: its first blocks name the founder as the only validator.
@@ -48,11 +48,11 @@ class ListeningPeriod:
             return self._signed
         if (blocks, state.at) != self._place:
             self._place, self._moved_s = (blocks, state.at), now_s
-        at = [(peer.validator, state.peers_at.get(peer.id, NOTHING)) for peer in peers]
-        near = [(validator, step) for validator, step in at if step.height and abs(step.height - state.at.height) <= 1]
-        if self._unsure_height is None or not self._suffice({one for one, _ in near}, state, now_s):
+        peer_steps = [(peer.validator, state.peers_at.get(peer.id, NOTHING)) for peer in peers]
+        near = [(validator, step) for validator, step in peer_steps if step.height and abs(step.height - state.at.height) <= 1]
+        if self._unsure_height is None or not self._has_heard_enough({validator_id for validator_id, _ in near}, state, now_s):
             self._unsure_height = state.at.height
-        if not self._suffice({one for one, step in near if step <= state.at}, state, now_s):
+        if not self._has_heard_enough({validator_id for validator_id, step in near if step <= state.at}, state, now_s):
             self._unsure_s = now_s
             return None
         has_rested = now_s - max(self._unsure_s, self._moved_s) >= LEVEL_S
@@ -62,7 +62,7 @@ class ListeningPeriod:
             return None
         return max(state.at, state.votes.get(self._key, NOTHING))
 
-    def _suffice(self, heard: set[str], state: VotingState, now_s: float) -> bool:
+    def _has_heard_enough(self, heard: set[str], state: VotingState, now_s: float) -> bool:
         others = {comet_id(key) for key in state.validators if key != self._key}
         if not others:
             return bool(heard) or (now_s - self._moved_s >= PATIENCE_S and not self._is_restored)

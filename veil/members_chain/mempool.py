@@ -25,19 +25,23 @@ BLOCK_REQUEST = b"?"
 
 
 def block_request(head: int) -> bytes:
-    """Returns what wakes the validators for the block after ``head``. It gets into no block, and release 0.8.0 drops it."""
+    """Returns a mempool entry that wakes the validators for the block after ``head``.
+
+    It gets into no block, and release 0.8.0 drops it.
+    """
     return BLOCK_REQUEST + head.to_bytes(8)
 
 
 class TransactionCarrier:
-    """Lives as long as one run of CometBFT."""
+    """Moves transactions between geth's pool and CometBFT's mempool. It lives as long as one run of CometBFT."""
 
     def __init__(self, geth: GethClient, comet: CometClient) -> None:
         self._geth = geth
         self._comet = comet
         self._blocks_left: dict[bytes, int] = {}
         self._mined: deque[set[bytes]] = deque(maxlen=2)
-        """geth's pool learns of a block a moment late, and would call its transactions known."""
+        """Holds the hashes of the last two blocks' transactions: geth's pool learns of a block late, and would call them known.
+        """
 
     async def holds(self, transaction: bytes, *, again: bool) -> bool:
         digest = keccak(transaction)

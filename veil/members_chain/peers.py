@@ -1,7 +1,7 @@
 """Keeps this machine connected to the other members.
 
 CometBFT learns addresses from its peers, but dials one that failed ever more seldom. The chain may wait for that very machine, so
-the service remembers each member that it has met, and has it dialled every few seconds.
+the service remembers each member that it has met, and has CometBFT dial it every few seconds.
 """
 
 import asyncio
@@ -19,7 +19,7 @@ CONNECTIONS_WANTED = 32
 
 
 async def connect(files: ChainFiles, comet: CometClient, members: Set[str] | None) -> set[str]:
-    """Dials missing members, and returns the connected machines that are none. ``members`` is None while they are not known."""
+    """Dials missing members, and returns the connected machines that are no members. ``members`` is None while unknown."""
     connected = {peer.id: peer.address for peer in await comet.peers()}
     stored = files.read_peers()
     known = stored | {peer: address for peer, address in connected.items() if re.fullmatch(HOST_AND_PORT, address)}

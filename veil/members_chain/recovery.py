@@ -29,7 +29,10 @@ AGAIN_HINT = "see `veil chain status`; if the validator is still lost, begin wit
 
 
 class ValidatorRecovery:
-    """Acts on one machine, whose chain service has to run. Raises ChainUnavailable, and Refused with the reason."""
+    """Drafts, signs and applies removals on one machine, whose chain service has to run.
+
+    Raises ChainUnavailable, and Refused with the reason.
+    """
 
     def __init__(self, directory: Path) -> None:
         self._files = ChainFiles(directory)
@@ -40,14 +43,15 @@ class ValidatorRecovery:
     async def draft(self, names: Collection[str], returning: Collection[str] = ()) -> SignedRemoval:
         """Returns the removal of these organisations' or witnesses' validators, without signatures.
 
-        A running chain gets its first bars only if all machines can read them. A restart needs each machine's operator anyway.
+        *Bars* list the organisations that may not validate with any key. A running chain gets its first bars only if all machines
+        can read them. A restart needs each machine's operator anyway.
         """
         status, seats = await chain_status(self._files.directory), await self._registry.seats()
         _check_names(names, returning, status, seats)
-        lost = _keys_of({*names, *returning}, status, seats)  # a machine that returns shows with a new key that it runs
-        removal = SignedRemoval(self._genesis.digest, lost, await self._restart(lost) if status.is_overdue else None)
+        lost = _keys_of({*names, *returning}, status, seats)  # by naming a new key, a machine that returns shows that it runs
+        removal = SignedRemoval(self._genesis.digest, lost, await self._restart_point(lost) if status.is_overdue else None)
         before = (await self._membership()).bars
-        if not (removal.restart or before.number or await self._all_read_bars()):
+        if not (removal.restart or before.number or await self._can_all_read_bars()):
             _check_silent(names, status)
             return removal
         barred = {*status.barred, *names} - {*returning}
@@ -55,7 +59,7 @@ class ValidatorRecovery:
         return replace(removal, bars=ValidatorBars(before.number + 1, organisations))
 
     async def names(self, removal: SignedRemoval) -> tuple[set[str], set[str]]:
-        """Returns whose validators are removed, and who may validate again."""
+        """Returns the names of the members whose validators are removed, and of those that may validate again."""
         await self._check(removal)
         seats, before = await self._registry.seats(), (await self._membership()).bars
         were_barred = {seat.name for seat in seats if seat.organisation in before.organisations}
@@ -66,14 +70,14 @@ class ValidatorRecovery:
         return (barred - were_barred) | losing, returning
 
     async def warnings(self, removal: SignedRemoval) -> list[str]:
-        """Returns what a signer may not expect."""
+        """Returns warnings about effects of the removal that a signer may not expect."""
         warnings, version = [], BARRED_VALIDATORS.version
         for validator in (await chain_status(self._files.directory)).validators:
             if validator.key in removal.lost and validator.signs:
                 warnings.append(f"{validator.name} has signed a recent block")
         if not removal.bars:
             warnings.append(f"this file removes only keys, and their owners can name new ones. To keep them out, {RAISE_HINT}")
-        elif not await self._all_read_bars():
+        elif not await self._can_all_read_bars():
             warnings.append(f"every machine needs Veil {version} for this file: update it, and restart veil-chain there")
         return warnings
 
@@ -89,7 +93,7 @@ class ValidatorRecovery:
         return {*removal.lost} <= {*membership.removed} and removal.bars in (msgspec.UNSET, membership.bars)
 
     async def check_effect(self, names: Collection[str], returning: Collection[str]) -> None:
-        """Raises Conflict unless the chain is as these names ask: a file that was applied before does nothing more."""
+        """Raises Conflict unless ``names`` are removed and ``returning`` are let back: a file has no effect a second time."""
         membership, seats = await self._membership(), await self._registry.seats()
         for seat in seats:
             is_barred = seat.organisation in membership.bars.organisations
@@ -105,7 +109,7 @@ class ValidatorRecovery:
         if not own:
             hint = "sign on the machine that holds the organisation's seat, or name the organisation's key with --keystore"
             raise Forbidden(f"{signer.address} signs for no organisation", hint=hint)
-        if removal.restart and removal.restart != await self._restart(removal.lost):
+        if removal.restart and removal.restart != await self._restart_point(removal.lost):
             raise Conflict("the file names another last block or other validators than this machine has", hint=AGAIN_HINT)
         if removal.bars and not removal.follows(await self._membership()):
             raise Conflict("the file follows a decision that this machine does not have", hint=AGAIN_HINT)
@@ -137,7 +141,7 @@ class ValidatorRecovery:
         head = await self._geth.block()
         return MembershipHistory(self._files, self._genesis).after(head.number)
 
-    async def _all_read_bars(self) -> bool:
+    async def _can_all_read_bars(self) -> bool:
         return BARRED_VALIDATORS.is_in(await self._registry.least_version())
 
     async def _check(self, removal: SignedRemoval) -> None:
@@ -153,18 +157,21 @@ class ValidatorRecovery:
         if bars.number and not (removal.bars and removal.bars.number > bars.number):
             raise Conflict("the organisations have decided about validators since the file was made", hint=AGAIN_HINT)
 
-    async def _restart(self, lost: Collection[bytes]) -> ConsensusStart:
+    async def _restart_point(self, lost: Collection[bytes]) -> ConsensusStart:
         head = await self._geth.block()
         if head.number < self._genesis.start.number:
             raise Conflict("this machine lacks blocks from before the last recovery", hint="sign on another machine")
         membership = await self._membership()
-        if not (left := tuple(key for key in membership.validators if key not in lost)):
+        if not (remaining := tuple(key for key in membership.validators if key not in lost)):
             raise Refused("no validator would be left", hint="restore one validator's directory from its backup")
-        return ConsensusStart(left, tuple(sorted({*membership.removed, *lost})), head.number, head.block_hash)
+        return ConsensusStart(remaining, tuple(sorted({*membership.removed, *lost})), head.number, head.block_hash)
 
 
 def _check_names(names: Collection[str], returning: Collection[str], status: ChainStatus, seats: Sequence[ValidatorSeat]) -> None:
-    """A member without a key can be removed too: it could name one in the next block."""
+    """Raises NotFound for a name that cannot be removed or return, and Refused if no validator would be left.
+
+    A member without a key can be removed too: it could name one in the next block.
+    """
     validators = [validator.name for validator in status.validators]
     for name in names:
         if name not in validators and (name in status.barred or all(seat.name != name for seat in seats)):
@@ -177,7 +184,7 @@ def _check_names(names: Collection[str], returning: Collection[str], status: Cha
 
 
 def _check_silent(names: Collection[str], status: ChainStatus) -> None:
-    """Without bars, a machine that runs would validate again at once."""
+    """Raises Refused unless all ``names`` are silent. Without bars, a machine that runs would validate again at once."""
     for name in names:
         if name not in status.silent:
             hint = f"if it was lost just now, wait until `veil chain status` shows that. Else expel it, or {RAISE_HINT}"
@@ -185,9 +192,12 @@ def _check_silent(names: Collection[str], status: ChainStatus) -> None:
 
 
 def _keys_of(names: Collection[str], status: ChainStatus, seats: Sequence[ValidatorSeat]) -> tuple[bytes, ...]:
-    """Returns their keys, also those that are about to validate. A working key that they have copied stays."""
+    """Returns the keys of ``names``, also those about to validate.
+
+    A working key that they copied from another member is left out.
+    """
     keys = {validator.key for validator in status.validators if validator.name in names}
     keys |= {seat.key for seat in seats if seat.name in names and seat.key}
     working = {validator.key for validator in status.validators if validator.signs}
-    of_others = {seat.key for seat in seats if seat.name not in names and seat.name not in status.barred}
-    return tuple(sorted(keys - (working & of_others)))
+    others_keys = {seat.key for seat in seats if seat.name not in names and seat.name not in status.barred}
+    return tuple(sorted(keys - (working & others_keys)))

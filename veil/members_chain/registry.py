@@ -50,7 +50,7 @@ def selector(signature: str) -> bytes:
 
 
 class RegistryReader:
-    """Answers also before the registry is deployed. geth can also answer for a recent ``block``."""
+    """Reads the registry at the newest block, or at a recent ``block``. It also answers before the registry is deployed."""
 
     def __init__(self, geth: GethClient, registry: str, block: int | None = None) -> None:
         self._block = "latest" if block is None else hex(block)
@@ -58,7 +58,7 @@ class RegistryReader:
         self._registry = registry
 
     async def membership(self, barred: Collection[bytes] = ()) -> ChainMembership | None:
-        """Returns None if the registry gives no answer. The keys of ``barred`` organisations are left out."""
+        """Returns the membership without the keys of ``barred`` organisations; None if the registry gives no answer."""
         validators = await self._view("validators()", "bytes32[]")
         members = await self._view("chainMembers()", "bytes32[]", "address[]")
         if validators is None or members is None:
@@ -69,7 +69,7 @@ class RegistryReader:
         return ChainMembership(keys, peers=members[0], accounts=tuple(map(from_hex, members[1])))
 
     async def seats(self) -> list[ValidatorSeat]:
-        """Returns the oldest first."""
+        """Returns the organisations and witnesses, the oldest first."""
         seats = []
         for organisation, record in (await self._records()).items():
             key = record.validator if any(record.validator) else b""
@@ -85,13 +85,13 @@ class RegistryReader:
         return node is not None and node[1] == _CORDONED
 
     async def turns_end_s(self, first: int, last: int) -> int:
-        """Returns when the turns in the placement log end that were taken in these blocks; 0 without any."""
+        """Returns when the last of the placement log's turns ends that were taken in these blocks; 0 if none was."""
         topic = to_hex(keccak(b"TurnTaken(uint64,uint8,address,uint64)"))
-        wanted = {"address": self._registry, "topics": [topic], "fromBlock": hex(first), "toBlock": hex(last)}
-        if not (taken := await self._geth.call("eth_getLogs", wanted)):
+        log_filter = {"address": self._registry, "topics": [topic], "fromBlock": hex(first), "toBlock": hex(last)}
+        if not (turns := await self._geth.call("eth_getLogs", log_filter)):
             return 0
         (turn_s,) = await self._view("TURN_S()", "uint64") or (0,)
-        return max(int(turn["data"], 16) for turn in taken) + int(turn_s)
+        return max(int(turn["data"], 16) for turn in turns) + int(turn_s)
 
     async def least_version(self) -> Release:
         (policy,) = await self._view("getClusterPolicy()", "bytes") or (b"",)
@@ -105,10 +105,12 @@ class RegistryReader:
         """Returns the organisations that have a vote."""
         voters, members = defaultdict(set), await self.membership()
         for account in members.accounts if members else ():
-            if found := await self._view("voterOf(address)", "address", "uint64", argument=account.rjust(32, b"\0")):
-                voters[found[0]].add(account)
+            if voter := await self._view("voterOf(address)", "address", "uint64", argument=account.rjust(32, b"\0")):
+                voters[voter[0]].add(account)
         records = await self._records()
-        return [ChainParty(name_in(one.name), frozenset(voters[key])) for key, one in records.items() if not one.is_witness]
+        return [
+            ChainParty(name_in(record.name), frozenset(voters[key])) for key, record in records.items() if not record.is_witness
+        ]
 
     async def _records(self) -> dict[str, _Record]:
         ids, records = await self._view("organisations()", "address[]", _RECORDS) or ((), ())

@@ -45,7 +45,7 @@ LISTEN_S = 0.3
 VALIDATOR_S = 0.5
 
 WITHDRAW_DEADLINE_S = 20.0
-"""With the time that both programs get to stop, this has to fit the unit's TimeoutStopSec."""
+"""This, plus the time that both programs get to stop, has to fit into the systemd unit's TimeoutStopSec."""
 
 
 class _Restart(Exception):
@@ -70,7 +70,7 @@ class ChainService:
         self._is_serving = self._may_sign = False
         self._is_stopping = self._lacks_room = False
         self._may_stop = asyncio.Event()
-        """Is clear while the machine signs, until its withdrawal has come to an end."""
+        """This event is clear while the machine signs, until its withdrawal has ended."""
         self._may_stop.set()
         for name in PINNED:
             program(name)
@@ -95,7 +95,7 @@ class ChainService:
                 await asyncio.sleep(backoff.failed())
 
     async def withdraw(self) -> None:
-        """Prepares a stop, while :meth:`run` goes on: returns once the others go on without this validator, or cannot."""
+        """Prepares a stop while :meth:`run` goes on. Returns once the others continue without this validator, or cannot."""
         self._is_stopping = True
         try:
             await asyncio.wait_for(self._may_stop.wait(), WITHDRAW_DEADLINE_S)
@@ -133,7 +133,7 @@ class ChainService:
         application = ChainApplication(self._files, self._genesis, self._geth, carrier, self._clock, self._pace)
         async with abci.serving(self._files.abci_socket, application), self._comet_running(signs=signs) as tasks:
             await until_it_answers(self._comet.is_catching_up)
-            # Only now has geth all blocks again that it had before a crash.
+            # geth has regained all blocks from before a crash only at this point.
             if not self._is_serving and not self._files.restored.exists():
                 self._doubt_old_block(application)
                 await self._geth.serve(self._address.rpc_host, self._address.rpc_port)
@@ -167,6 +167,7 @@ class ChainService:
             return move_up(path, step)
 
     async def _listen(self) -> None:
+        """Follows the chain without signing, until the last step that the key may have signed is known and stored."""
         step = None
         async with self._consensus(signs=False) as application:
             is_alone = not self._files.read_peers() and {*application.membership.peers} <= {self._peer}
@@ -179,7 +180,7 @@ class ChainService:
             )
             while step is None:
                 await asyncio.sleep(LISTEN_S)
-                with suppress(ChainUnavailable):  # CometBFT does not say this while it applies a block
+                with suppress(ChainUnavailable):  # CometBFT does not answer this while it applies a block
                     state, connected = await self._comet.voting(), await self._comet.peers()
                     step = period.last_step(state, connected, application.head.number, self._clock.monotonic_s())
         self._move_up(step)
@@ -244,7 +245,7 @@ async def _reconnect(blocks: BlockWatch) -> None:
 
 
 async def _ended_by(work: Coroutine[None, None, None], *expected: type[Exception]) -> BaseException:
-    """Returns the first error of endless ``work``, and raises it if it is not expected.
+    """Runs the endless ``work``, and returns its first error. Raises that error if it is not ``expected``.
 
     The work has a task of its own, because a task group that fails can swallow the cancellation of its task.
     """

@@ -24,7 +24,7 @@ OLD_SERVICE = "the service veil-chain or its programs are of another release"
 UPDATE_HINT = "run `veil chain install`, and `systemctl restart veil-chain`"
 
 RECENT_BLOCKS = 3
-"""A validator signs if one of so many blocks has its vote: a block need not wait for the slowest."""
+"""How many recent blocks are searched for a validator's vote. One vote is enough: a block need not wait for the slowest."""
 
 
 @dataclass(frozen=True)
@@ -35,7 +35,7 @@ class ValidatorStatus:
     signs: bool
     is_own: bool
     is_connected: bool
-    """True for this machine's own, and if a connected machine claims it."""
+    """True for this machine's own validator, and for one that a connected machine claims."""
 
 
 @dataclass(frozen=True)
@@ -54,11 +54,15 @@ class ChainStatus:
     is_overdue: bool = False
     """True if a block is wanted, and does not come."""
     warnings: tuple[tuple[str, str], ...] = ()
-    """What this machine's operator has to mend, each with the next step."""
+    """Lists the problems that this machine's operator has to fix, each with the next step."""
 
     @property
     def silent(self) -> list[str]:
-        """Returns whose validators do not sign, but for those that may only wait: after a start, each first hears the others."""
+        """Returns the names of the validators that do not sign.
+
+        On a stopped chain it names only the disconnected ones, if there are any. The others may just be waiting: after a start,
+        each validator first listens to the rest.
+        """
         silent = [validator for validator in self.validators if not validator.signs]
         away = [validator for validator in silent if not validator.is_connected]
         return [validator.name for validator in (away if away and self.is_stopped else silent)]
@@ -76,11 +80,11 @@ class ChainStatus:
     @property
     def spare(self) -> int:
         """Returns how many more validators may fail; negative if too few sign."""
-        return sum(one.signs for one in self.validators) - self.needed
+        return sum(validator.signs for validator in self.validators) - self.needed
 
 
 async def chain_status(directory: Path) -> ChainStatus:
-    """Raises ConfigInvalid if the directory has no chain, and ChainUnavailable while its service is off or starts."""
+    """Returns the chain's status. Raises ConfigInvalid without a chain, and ChainUnavailable while its service is not up."""
     files = ChainFiles(directory)
     genesis, geth, comet = files.read_genesis(), GethClient(files.geth_socket), CometClient(files.comet_socket)
     voting, head = await comet.voting(), await geth.block()
@@ -122,7 +126,7 @@ async def chain_status(directory: Path) -> ChainStatus:
 
 
 def willing_voters(voting: VotingState) -> set[bytes]:
-    """Returns the validators that do not hold up an overdue block, by voting against each proposal or by staying behind."""
+    """Returns the validators that are not holding up an overdue block. One holds it up by always voting no, or by lagging."""
     if voting.at.round >= len(voting.validators) and 0 < len(voting.in_favour) < quorum(len(voting.validators)):
         return set(voting.in_favour)
     middle = sorted(voting.votes.values())[(len(voting.votes) - 1) // 2] if voting.votes else voting.at
@@ -130,7 +134,7 @@ def willing_voters(voting: VotingState) -> set[bytes]:
 
 
 async def ask_for_block(directory: Path) -> None:
-    """Has an idle members' chain make a block now. It costs no gas, and does nothing if the directory runs no chain."""
+    """Asks an idle members' chain for a block now. It costs no gas, and does nothing if the directory runs no chain."""
     files = ChainFiles(directory)
     with suppress(ChainUnavailable):
         head = await GethClient(files.geth_socket).block()
@@ -138,7 +142,7 @@ async def ask_for_block(directory: Path) -> None:
 
 
 def advice_on(status: ChainStatus) -> list[str]:
-    """Returns what this machine's operator has to mend, and what the organisations have to know about validators."""
+    """Returns what this machine's operator has to fix, and what the organisations have to know about validators."""
     advice = [f"you: {problem}: {step}" for problem, step in status.warnings]
     for name in status.withdrawn:
         advice.append(f"{name} has no validator at present: it gets one when its machine has started, or is uncordoned")

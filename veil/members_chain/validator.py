@@ -39,7 +39,10 @@ def is_majority(keys: Collection[bytes], seats: Sequence[ValidatorSeat]) -> bool
 
 
 class OwnValidator:
-    """Lives as long as one run of CometBFT. Each call takes one step. Raises ChainUnavailable."""
+    """Announces and withdraws this machine's validator, one step for each call. Raises ChainUnavailable.
+
+    It lives as long as one run of CometBFT.
+    """
 
     def __init__(self, files: ChainFiles, application: ChainApplication, signer: Signer, rpc_url: str, clock: Clock) -> None:
         self._files = files
@@ -55,12 +58,19 @@ class OwnValidator:
         self._retry_s = self._asked_s = float("-inf")
 
     async def announce(self) -> None:
-        """Names the key once this machine has the newest blocks. A barred one waits until that counts, to show that it runs."""
+        """Names the key in the registry once this machine has the newest blocks.
+
+        A barred machine waits until its bar is lifted: naming the key then shows that it runs.
+        """
         root, call = self._application.head.state_root, selector("setValidator(bytes32)") + self._key
         if root == self._looked_at or await self._is_barred():
             return
-        named = await self._registry.membership()
-        if not named or self._key in named.validators or await self._registry.result(call, self._signer.address) is None:
+        in_registry = await self._registry.membership()
+        if (
+            not in_registry
+            or self._key in in_registry.validators
+            or await self._registry.result(call, self._signer.address) is None
+        ):
             self._looked_at = root
             return
         status = await chain_status(self._files.directory)
@@ -73,13 +83,14 @@ class OwnValidator:
             await ask_for_block(self._files.directory)
 
     async def withdraw(self, *, may_return: bool) -> Withdrawal:
-        """Also waits for another machine's withdrawal, which needs this one's votes for two more blocks.
+        """Takes one step towards withdrawing the validator, and returns how far it has got.
 
-        A validator that ``may_return`` does so when the others have lost their majority.
+        It also waits for another machine's withdrawal, which needs this machine's votes for two more blocks. A validator that
+        ``may_return`` comes back if the others have lost their majority.
         """
         head = self._application.head
         status = await chain_status(self._files.directory)
-        named, seats = await self._registry.membership(), await self._registry.seats()
+        in_registry, seats = await self._registry.membership(), await self._registry.seats()
         validators = {*self._application.membership.validators}
         if status.is_stopped:
             return STOPPED if self._key in validators or any(validator.is_own for validator in status.validators) else WITHDRAWN
@@ -90,13 +101,13 @@ class OwnValidator:
             if may_return and not is_majority(others, seats):
                 await self.announce()
             return WITHDRAWN
-        if not named or not is_majority(others & {*named.validators}, seats):
+        if not in_registry or not is_majority(others & {*in_registry.validators}, seats):
             return NO_MAJORITY if (await self._geth.block()).number == head.number else WITHDRAWING
         if sum(other.is_connected or other.signs for other in status.validators if not other.is_own) < quorum(len(others)):
             return TOO_FEW
-        call = selector("withdrawValidator(bytes32)") + keccak(b"".join(named.validators))
+        call = selector("withdrawValidator(bytes32)") + keccak(b"".join(in_registry.validators))
         if await self._registry.result(call, self._signer.address) is None:
-            return OLD_REGISTRY if named == await self._registry.membership() else WITHDRAWING
+            return OLD_REGISTRY if in_registry == await self._registry.membership() else WITHDRAWING
         if sum(seat.key == self._key for seat in seats) > 1:
             return Withdrawal("Stays", "another member has named its key")
         await self._send(call, "withdraw this machine's validator")

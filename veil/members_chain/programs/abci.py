@@ -21,7 +21,7 @@ _ACCEPT, _REJECT = 1, 2
 
 
 class _Request(IntEnum):
-    """Each response has the number after that of its request. All other requests get an empty one."""
+    """Lists the handled requests. Each response has the number after its request's. All other requests get an empty one."""
 
     INFO = 3
     QUERY = 6
@@ -56,7 +56,7 @@ class AbciApplication(Protocol):
 
 @asynccontextmanager
 async def serving(socket: Path, application: AbciApplication) -> AsyncIterator[None]:
-    """Answers CometBFT during the block. An error of the application interrupts the block: no answer is ever guessed."""
+    """Answers CometBFT while the ``with`` body runs. An error of the application interrupts that: no answer is ever guessed."""
     connections: list[asyncio.Task[None]] = []
     async with asyncio.TaskGroup() as tasks:
         with short_path(socket) as path:
@@ -88,7 +88,7 @@ async def _answer(application: AbciApplication, kind: int, request: dict[int, li
         case _Request.CHECK_TX:
             return _field(1, not await application.holds(b"".join(request[1]), again=any(request[2])))
         case _Request.PREPARE_PROPOSAL:
-            return b"".join(_field(1, one) for one in await application.propose(request[2]))
+            return b"".join(_field(1, transaction) for transaction in await application.propose(request[2]))
         case _Request.PROCESS_PROPOSAL:
             return _field(1, _ACCEPT if await application.accepts(request[1]) else _REJECT)
         case _Request.FINALIZE_BLOCK:
@@ -101,10 +101,10 @@ async def _answer(application: AbciApplication, kind: int, request: dict[int, li
 
 
 def _fields(message: bytes) -> dict[int, list[Any]]:
-    found = defaultdict(list)
+    by_number = defaultdict(list)
     for field in UnknownFieldSet(Empty.FromString(message)):  # type: ignore[attr-defined]
-        found[field.field_number].append(field.data)
-    return found
+        by_number[field.field_number].append(field.data)
+    return by_number
 
 
 def _field(number: int, value: int | bytes) -> bytes:

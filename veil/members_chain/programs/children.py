@@ -37,9 +37,10 @@ _ORDINARY = re.compile(
 async def running(
     name: str, arguments: Sequence[str], folder: Path, user: ProgramsUser, *, given: bytes = b""
 ) -> AsyncIterator[asyncio.TaskGroup]:
-    """Runs the program in ``folder`` during the block. Its end interrupts the block with a group that has ChainUnavailable.
+    """Runs the program in ``folder`` while the ``with`` body runs.
 
-    The program can read ``given`` once, from its standard input.
+    If the program ends, the body is interrupted by an exception group with ChainUnavailable. The program can read ``given`` once,
+    from its standard input.
     """
     with _pipe_with(given) as pipe:
         user.give(pipe.fileno())
@@ -65,7 +66,7 @@ async def running(
 
 
 def _pipe_with(content: bytes) -> BinaryIO:
-    """Returns the reading end. ``content`` has to fit the pipe's 4,096 bytes."""
+    """Returns the reading end of a pipe that holds ``content``, which has to fit the pipe's 4,096 bytes."""
     reading, writing = os.pipe()
     with os.fdopen(writing, "wb") as file:
         file.write(content)
@@ -84,7 +85,10 @@ async def _read(name: str, process: asyncio.subprocess.Process) -> None:
 
 
 async def until_it_answers(ask: Callable[[], Awaitable[object]]) -> None:
-    """Has no deadline, because a program may replay blocks for long. :func:`running` notices if it ends."""
+    """Repeats ``ask`` until the program answers.
+
+    There is no deadline, because a program may replay blocks for long. :func:`running` notices if it ends.
+    """
     async for attempt in retrying(ChainUnavailable, first_s=START_POLL_S, most_s=START_POLL_S):
         with attempt:
             await ask()

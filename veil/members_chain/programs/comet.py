@@ -52,7 +52,7 @@ class VotingState:
 
 
 class CometClient:
-    """Raises ChainUnavailable when CometBFT is away, and RpcRefused when it answers with an error."""
+    """Calls CometBFT. Raises ChainUnavailable if it is unreachable, and RpcRefused if it answers with an error."""
 
     def __init__(self, socket: Path) -> None:
         self._socket = socket
@@ -98,25 +98,25 @@ class CometClient:
         return (await self.call("commit", height=str(height)))["signed_header"]["commit"]
 
     async def voting(self) -> VotingState:
-        found = await self.call("dump_consensus_state")
-        own = found["round_state"]
-        validators = tuple(base64.b64decode(one["pub_key"]["value"]) for one in own["validators"]["validators"])
+        dump = await self.call("dump_consensus_state")
+        own = dump["round_state"]
+        validators = tuple(base64.b64decode(validator["pub_key"]["value"]) for validator in own["validators"]["validators"])
         votes = {
-            key: VotingStep(int(own["height"]), int(each["round"]), step)
-            for each in own["votes"]
+            key: VotingStep(int(own["height"]), int(round_votes["round"]), step)
+            for round_votes in own["votes"]
             for step, name in ((PREVOTE, "prevotes"), (PRECOMMIT, "precommits"))
-            for key, vote in zip(validators, each[name], strict=True)
+            for key, vote in zip(validators, round_votes[name], strict=True)
             if vote != "nil-Vote"
         }
         peers = {
-            one["node_address"].partition("@")[0]: _step(one["peer_state"]["round_state"])
-            for one in found["peers"]
-            if one["peer_state"]
+            peer["node_address"].partition("@")[0]: _step(peer["peer_state"]["round_state"])
+            for peer in dump["peers"]
+            if peer["peer_state"]
         }
         in_favour = frozenset(
             key
-            for each in own["votes"]
-            for key, vote in zip(validators, each["prevotes"], strict=True)
+            for round_votes in own["votes"]
+            for key, vote in zip(validators, round_votes["prevotes"], strict=True)
             if vote != "nil-Vote" and _NO_BLOCK not in vote
         )
         has_begun = bool(votes) or own["step"] > _WAITS_FOR_TRANSACTIONS

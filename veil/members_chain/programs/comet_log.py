@@ -7,8 +7,11 @@ _FOLDER = "data/cs.wal"
 
 
 def drop_old_files(home: Path) -> None:
-    """Deletes all but two full files of 10 MB. CometBFT keeps a gigabyte, and reads only the last height."""
-    for path in sorted((home / _FOLDER).glob("wal.[0-9]*"), key=lambda one: (len(one.name), one.name))[:-2]:
+    """Deletes the log's full files, of 10 MB each, except the last two.
+
+    CometBFT keeps a gigabyte, and reads only the last height.
+    """
+    for path in sorted((home / _FOLDER).glob("wal.[0-9]*"), key=lambda file: (len(file.name), file.name))[:-2]:
         path.unlink(missing_ok=True)
 
 
@@ -18,8 +21,8 @@ def drop_torn_record(home: Path) -> None:
     A record has four bytes of checksum, four of length, and its content.
     """
     path = home / _FOLDER / "wal"
-    data, whole = path.read_bytes() if path.exists() else b"", 0
-    while (end := whole + 8 + int.from_bytes(data[whole + 4 : whole + 8])) <= len(data):
-        whole = end
-    if whole < len(data):
-        os.truncate(path, whole)
+    data, intact_bytes = path.read_bytes() if path.exists() else b"", 0
+    while (end := intact_bytes + 8 + int.from_bytes(data[intact_bytes + 4 : intact_bytes + 8])) <= len(data):
+        intact_bytes = end
+    if intact_bytes < len(data):
+        os.truncate(path, intact_bytes)

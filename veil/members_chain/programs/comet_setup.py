@@ -26,7 +26,7 @@ EVIDENCE_MAX_BYTES = 1 << 20
 class BlockPace:
     """Holds the pauses between blocks. Timestamps are whole seconds and must grow, so faster blocks outrun the clock.
 
-    ``busy_s`` is left out after a block that all validators have signed, until the chain is LEAD_S ahead.
+    After a block that all validators have signed, the pause ``busy_s`` is skipped, until the chain is LEAD_S ahead of the clock.
     """
 
     busy_s: float = 1
@@ -65,7 +65,10 @@ def configure(files: ChainFiles, genesis: Genesis, pace: BlockPace, user: Progra
 
 
 def node_key(files: ChainFiles) -> bytes:
-    """Returns CometBFT's standard input: members know a machine by its peer key, of which the programs get no file."""
+    """Returns the peer key for CometBFT's standard input.
+
+    Members know a machine by this key, and the programs get no file of it.
+    """
     return json.dumps(_key(Identity.load(files.directory / "peer.key"))).encode()
 
 

@@ -19,7 +19,7 @@ ANSWER_DEADLINE_S = 120.0
 ANSWER_MAX_BYTES = 1 << 30
 
 BUILD_WAITS_S = (0.03, 0.2, 1.0)
-"""geth does not say when it has filled a block, and hands out an empty one before that. Each further try waits longer."""
+"""How long each try waits for geth to fill a block. geth does not say when it is done, and returns an empty block before."""
 
 
 def to_hex(data: bytes) -> str:
@@ -31,13 +31,13 @@ def from_hex(text: str) -> bytes:
 
 
 class GethClient:
-    """Raises ChainUnavailable when geth is away, and RpcRefused when it answers with an error."""
+    """Calls geth. Raises ChainUnavailable if it is unreachable, and RpcRefused if it answers with an error."""
 
     def __init__(self, socket: Path) -> None:
         self._socket = socket
 
     @asynccontextmanager
-    async def _asking(self, method: str, *params: Any) -> AsyncIterator[asyncio.StreamReader]:
+    async def _open_request(self, method: str, *params: Any) -> AsyncIterator[asyncio.StreamReader]:
         try:
             with short_path(self._socket) as path:
                 reader, writer = await asyncio.open_unix_connection(path, limit=ANSWER_MAX_BYTES)
@@ -50,7 +50,7 @@ class GethClient:
             raise ChainUnavailable(f"geth does not answer: {error}", hint="see `systemctl status veil-chain`") from error
 
     async def call(self, method: str, *params: Any) -> Any:
-        async with self._asking(method, *params) as reader, asyncio.timeout(ANSWER_DEADLINE_S):
+        async with self._open_request(method, *params) as reader, asyncio.timeout(ANSWER_DEADLINE_S):
             answer = msgspec.json.decode(await reader.readline())
         if "error" in answer:
             raise RpcRefused(method, answer["error"]["code"], answer["error"]["message"])
@@ -58,7 +58,7 @@ class GethClient:
 
     async def new_transactions(self) -> AsyncIterator[bytes]:
         """Yields the hash of each transaction that becomes ready for a block."""
-        async with self._asking("eth_subscribe", "newPendingTransactions") as reader:
+        async with self._open_request("eth_subscribe", "newPendingTransactions") as reader:
             await reader.readline()
             while True:
                 yield from_hex(msgspec.json.decode(await reader.readline())["params"]["result"])
@@ -70,10 +70,10 @@ class GethClient:
 
     async def block(self, number: int | None = None) -> EvmBlock:
         """Returns a block that geth has; without a number, the newest."""
-        found = await self.call("eth_getBlockByNumber", "latest" if number is None else hex(number), False)
-        if found["transactions"]:
-            found |= (await self.call("engine_getPayloadBodiesByHashV1", [found["hash"]]))[0]
-        return _block(found | {"blockNumber": found["number"], "blockHash": found["hash"], "prevRandao": found["mixHash"]})
+        fields = await self.call("eth_getBlockByNumber", "latest" if number is None else hex(number), False)
+        if fields["transactions"]:
+            fields |= (await self.call("engine_getPayloadBodiesByHashV1", [fields["hash"]]))[0]
+        return _block(fields | {"blockNumber": fields["number"], "blockHash": fields["hash"], "prevRandao": fields["mixHash"]})
 
     async def account(self, account: bytes) -> AccountState:
         wei = await self.call("eth_getBalance", to_hex(account), "latest")
@@ -90,12 +90,12 @@ class GethClient:
 
     async def build(self, parent: EvmBlock, time_s: int, grants: Sequence[Grant]) -> EvmBlock:
         """Returns a new block with the transactions of geth's pool."""
-        wanted = {"timestamp": hex(time_s), "suggestedFeeRecipient": to_hex(BURNT), "withdrawals": _withdrawals(grants)}
+        attributes = {"timestamp": hex(time_s), "suggestedFeeRecipient": to_hex(BURNT), "withdrawals": _withdrawals(grants)}
         for wait_s in BUILD_WAITS_S:
             has_work = await self.has_work()
-            begun = await self._choose(parent, wanted | {"prevRandao": to_hex(os.urandom(32))})
+            payload_id = await self._update_fork_choice(parent, attributes | {"prevRandao": to_hex(os.urandom(32))})
             await asyncio.sleep(wait_s)
-            block = _block((await self.call("engine_getPayloadV2", begun))["executionPayload"])
+            block = _block((await self.call("engine_getPayloadV2", payload_id))["executionPayload"])
             if block.transactions or not has_work:
                 break
         return block
@@ -109,14 +109,14 @@ class GethClient:
         return "" if verdict["status"] == "VALID" else str(verdict.get("validationError") or verdict["status"])
 
     async def make_final(self, block: EvmBlock) -> None:
-        await self._choose(block, None)
+        await self._update_fork_choice(block, None)
 
-    async def _choose(self, block: EvmBlock, wanted: dict[str, Any] | None) -> str | None:
+    async def _update_fork_choice(self, block: EvmBlock, attributes: dict[str, Any] | None) -> str | None:
         choice = dict.fromkeys(("headBlockHash", "safeBlockHash", "finalizedBlockHash"), to_hex(block.block_hash))
-        answer = await self.call("engine_forkchoiceUpdatedV2", choice, wanted)
+        answer = await self.call("engine_forkchoiceUpdatedV2", choice, attributes)
         if answer["payloadStatus"]["status"] != "VALID":
             raise ChainUnavailable(f"geth does not make block {block.number} final: {answer['payloadStatus']}")
-        return str(answer["payloadId"]) if wanted else None
+        return str(answer["payloadId"]) if attributes else None
 
 
 _NUMBERS = {"number": "blockNumber", "time_s": "timestamp", "gas_used": "gasUsed", "base_fee_wei": "baseFeePerGas"}
@@ -134,7 +134,7 @@ _BYTES = {
 def _block(payload: dict[str, Any]) -> EvmBlock:
     fields: dict[str, Any] = {ours: int(payload[theirs], 16) for ours, theirs in _NUMBERS.items()}
     fields |= {ours: from_hex(payload[theirs]) for ours, theirs in _BYTES.items()}
-    grants = tuple((from_hex(one["address"]), int(one["amount"], 16)) for one in payload["withdrawals"])
+    grants = tuple((from_hex(withdrawal["address"]), int(withdrawal["amount"], 16)) for withdrawal in payload["withdrawals"])
     return EvmBlock(**fields, transactions=tuple(map(from_hex, payload["transactions"])), grants=grants)
 
 

@@ -20,7 +20,7 @@ _FORKS = "homestead eip150 eip155 eip158 byzantium constantinople petersburg ist
 
 
 def _first_block(genesis: Genesis) -> dict[str, Any]:
-    """The rules are those of Shanghai, which has withdrawals and no blobs."""
+    """Returns geth's genesis. Its rules are those of the Shanghai fork, which has withdrawals and no blobs."""
     forks = {f"{name}Block": 0 for name in _FORKS.split()}
     return {
         "config": {"chainId": genesis.chain_id, **forks, "terminalTotalDifficulty": 0, "shanghaiTime": 0},
@@ -35,18 +35,20 @@ def _first_block(genesis: Genesis) -> dict[str, Any]:
 
 async def initialise(files: ChainFiles, genesis: Genesis) -> None:
     """Makes geth's database unless it is there. Raises ChainUnavailable, OSError."""
-    first, done = files.geth / "genesis.json", files.geth / "config.toml"
-    if done.exists():
+    genesis_file, config_file = files.geth / "genesis.json", files.geth / "config.toml"
+    if config_file.exists():
         return
     with suppress(FileNotFoundError):
         shutil.rmtree(files.geth.resolve())
     make_folder(files.geth.resolve())
-    replace_file(first, json.dumps(_first_block(genesis)).encode())
-    process = await subprocesses.start(program("geth"), f"--datadir={files.geth}", "init", str(first), stderr=subprocess.PIPE)
-    _, said = await subprocesses.finish(process, deadline_s=INIT_DEADLINE_S)
+    replace_file(genesis_file, json.dumps(_first_block(genesis)).encode())
+    process = await subprocesses.start(
+        program("geth"), f"--datadir={files.geth}", "init", str(genesis_file), stderr=subprocess.PIPE
+    )
+    _, stderr = await subprocesses.finish(process, deadline_s=INIT_DEADLINE_S)
     if process.returncode:
-        raise ChainUnavailable(f"geth cannot make its database: {said.decode(errors='replace')[-500:]}")
-    replace_file(done, b'[Node.P2P]\nListenAddr = ""\nNoDial = true\n')  # no option closes its port for peers
+        raise ChainUnavailable(f"geth cannot make its database: {stderr.decode(errors='replace')[-500:]}")
+    replace_file(config_file, b'[Node.P2P]\nListenAddr = ""\nNoDial = true\n')  # no option closes its port for peers
 
 
 def arguments(files: ChainFiles, genesis: Genesis) -> list[str]:

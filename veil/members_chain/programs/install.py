@@ -52,9 +52,9 @@ def program(name: str) -> str:
     After an update of Veil, the version that was installed last runs until the pinned one is built: a reboot may come first.
     """
     installed = map(str, pinned_path(name).parents[1].glob(f"{name}-v*/{name}"))
-    if (found := _find(name) or max(installed, key=os.path.getmtime, default=None)) is None:
+    if (path := _find(name) or max(installed, key=os.path.getmtime, default=None)) is None:
         raise ConfigInvalid(f"{name} {PINNED[name].version} is not installed", hint="run `veil chain install`")
-    return found
+    return path
 
 
 def missing_programs() -> list[str]:
@@ -93,7 +93,7 @@ def _build(name: str, target: Path) -> None:
 
 def _go(folder: str, *arguments: str) -> str:
     variables = environment(*OUTSIDE, "HOME", "TMPDIR", *(name for name in os.environ if name.startswith(("GO", "CGO_", "XDG_"))))
-    done = subprocesses.run(["go", *arguments], env=variables | {"GOWORK": "off"}, cwd=folder, capture_output=True, text=True)
-    if done.returncode:
-        raise Unavailable(f"`go {arguments[0]}` failed: {(done.stderr or done.stdout).strip()[-1000:]}", hint=GO_HINT)
-    return str(done.stdout)
+    process = subprocesses.run(["go", *arguments], env=variables | {"GOWORK": "off"}, cwd=folder, capture_output=True, text=True)
+    if process.returncode:
+        raise Unavailable(f"`go {arguments[0]}` failed: {(process.stderr or process.stdout).strip()[-1000:]}", hint=GO_HINT)
+    return str(process.stdout)

@@ -19,7 +19,7 @@ from veil.processes import subprocesses
 NAME = "veil-chain"
 
 UNNAMED_ID = 65521
-"""The user and group on a machine without that account. Neither Debian nor systemd gives this number away."""
+"""This is the user and group on a machine without that account. Neither Debian nor systemd assigns this number."""
 
 ROOT_WARNING = "geth and CometBFT run as root: install `setpriv` and this release's veil-chain.service, and restart that"
 
@@ -41,11 +41,11 @@ class ProgramsUser:
         return ["setpriv", *options, "--pdeathsig=KILL", *words]
 
     def give(self, file: Path | int) -> None:
-        """Gives the user a file in one of the service's folders, or an open one."""
+        """Makes the user the owner of a file in one of the service's folders, or of an open file descriptor."""
         os.chown(file, self.uid, self.gid)
 
     def give_folder(self, folder: Path) -> None:
-        """Gives the user a folder with all that is in it. The folder comes last: it says that the rest is done."""
+        """Makes the user the owner of a folder and all in it. The folder comes last, because it marks the rest as done."""
         make_folder(folder)
         if folder.stat().st_uid == self.uid:
             return
@@ -56,7 +56,7 @@ class ProgramsUser:
 
     @contextmanager
     def acting_on(self, path: Path) -> Iterator[Path]:
-        """Yields a name for ``path``, while this thread has only the user's rights to files. The block must not await."""
+        """Yields a name for ``path``, while this thread has only the user's rights to files. The body must not await."""
         libc = ctypes.CDLL(None)
         with short_path(path) as name:
             gid, uid = libc.setfsgid(self.gid), libc.setfsuid(self.uid)
@@ -68,7 +68,7 @@ class ProgramsUser:
 
 
 def programs_user() -> ProgramsUser:
-    """Returns the service's own user if it cannot start programs as another."""
+    """Returns the user for geth and CometBFT. That is the service's own if it cannot start programs as another."""
     user = ProgramsUser(UNNAMED_ID, UNNAMED_ID)
     with suppress(KeyError):
         account = pwd.getpwnam(NAME)
@@ -87,7 +87,10 @@ def open_passage(*folders: Path) -> None:
 
 
 def lay_out(files: ChainFiles, user: ProgramsUser) -> None:
-    """Prepares the chain's folder before a program starts, also one of release 0.8.0 or from a backup. Raises OSError."""
+    """Prepares the chain's folder before a program starts, including a folder of release 0.8.0 or from a backup.
+
+    Raises OSError.
+    """
     open_passage(files.root, files.geth.parent)
     user.give_folder(files.programs)
     for earlier in files.root.glob("signed-*.json"):

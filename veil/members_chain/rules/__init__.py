@@ -1,1 +1,1 @@
-"""Defines what makes a block valid. All members apply the same rules: a new one needs a form that older ones refuse."""
+"""Defines what makes a block valid. All members apply the same rules: a new rule needs a format that older members refuse."""

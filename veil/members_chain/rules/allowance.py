@@ -15,11 +15,11 @@ FULL_GWEI = 5 * 10**9
 """An account gets MINUTE_GWEI for each minute, until it has this."""
 
 WELCOME_GWEI = 10**9
-"""What a new account gets at once."""
+"""A new account gets this at once: its *welcome*."""
 
 WELCOMES_FIRST = 100
 WELCOME_EVERY_S = 12 * 3600
-"""The chain welcomes so many accounts, and one more after each such time: a member can replace its accounts at will."""
+"""The chain welcomes WELCOMES_FIRST accounts, and one more in each such period: a member can replace its accounts at will."""
 
 METER = bytes.fromhex("ee" * 20)
 """This account has no key and gets each welcome too, so that its balance counts them."""
@@ -37,8 +37,8 @@ class AccountState(NamedTuple):
 
 def grants(accounts: Mapping[bytes, AccountState], *, minutes: int, metered_gwei: int, age_s: int) -> tuple[Grant, ...]:
     """Returns what a block gives, if ``minutes`` minutes have begun since its parent and the chain is ``age_s`` old."""
-    left = max(0, WELCOMES_FIRST + age_s // WELCOME_EVERY_S - metered_gwei // WELCOME_GWEI)
-    welcomed = sorted(account for account, state in accounts.items() if state.is_new)[:left]
-    given = {account: min(minutes * MINUTE_GWEI, FULL_GWEI - state.gwei) for account, state in accounts.items()}
-    given |= dict.fromkeys(welcomed, WELCOME_GWEI) | {METER: len(welcomed) * WELCOME_GWEI}
-    return tuple(sorted((account, gwei) for account, gwei in given.items() if gwei > 0))
+    welcomes_left = max(0, WELCOMES_FIRST + age_s // WELCOME_EVERY_S - metered_gwei // WELCOME_GWEI)
+    welcomed = sorted(account for account, state in accounts.items() if state.is_new)[:welcomes_left]
+    amounts = {account: min(minutes * MINUTE_GWEI, FULL_GWEI - state.gwei) for account, state in accounts.items()}
+    amounts |= dict.fromkeys(welcomed, WELCOME_GWEI) | {METER: len(welcomed) * WELCOME_GWEI}
+    return tuple(sorted((account, gwei) for account, gwei in amounts.items() if gwei > 0))

@@ -12,7 +12,7 @@ from veil.members_chain.rules.removals import SignedRemoval
 GAS_LIMIT = 30_000_000
 
 TIP_WEI = 10**9
-"""The least that a unit of gas costs. An allowance in gwei is therefore one in gas, and bounds what a member can store."""
+"""A unit of gas costs at least this. An allowance in gwei is therefore one in gas, and bounds what a member can store."""
 
 BASE_FEE_LEAST_WEI = 7
 """Empty blocks bring the base fee down to this: EIP-1559 rounds a smaller step down to nothing."""
@@ -32,7 +32,7 @@ IDLE_S = 1800
 """The longest pause between blocks. Every member stores each block, and every new member executes it."""
 
 FRESH_S = 45.0
-"""A younger block shows the present. Release 0.8.0 calls a chain without one stopped."""
+"""A block that is younger than this counts as current. Release 0.8.0 calls a chain without such a block stopped."""
 
 PROPOSAL_MAX_BYTES = 10 << 20
 """A block full of the cheapest bytes has 7.5 MB."""
@@ -60,7 +60,7 @@ class EvmBlock(msgspec.Struct, frozen=True, array_like=True):
 
 
 class BlockProposal(msgspec.Struct, frozen=True, array_like=True):
-    """Is the only transaction in a block of CometBFT. It has several blocks only when it repeats those before a recovery."""
+    """Holds the only transaction of a CometBFT block. It has several blocks only when it repeats those before a recovery."""
 
     blocks: Annotated[tuple[EvmBlock, ...], msgspec.Meta(min_length=1)]
     removal: SignedRemoval | None = None
@@ -70,13 +70,13 @@ class BlockProposal(msgspec.Struct, frozen=True, array_like=True):
 
 
 def proposal_in(transactions: Sequence[bytes]) -> BlockProposal | None:
-    """Returns None for anything but one proposal in its shortest form: padding would fill disks and cost no gas."""
+    """Decodes a proposal. Returns None unless there is just one, in its shortest form: padding would fill disks for no gas."""
     try:
         (data,) = transactions
-        found = msgspec.msgpack.decode(data, type=BlockProposal)
+        proposal = msgspec.msgpack.decode(data, type=BlockProposal)
     except (ValueError, msgspec.DecodeError, RecursionError):
         return None
-    return found if found.to_bytes() == data else None
+    return proposal if proposal.to_bytes() == data else None
 
 
 def next_time_s(parent: EvmBlock, now_s: float) -> int:
@@ -89,7 +89,7 @@ def objection(block: EvmBlock, parent: EvmBlock, now_s: float) -> str:
         return "it does not follow the last final block"
     if not parent.time_s < block.time_s <= next_time_s(parent, now_s + AHEAD_MAX_S):
         return f"its time differs from this machine's clock by {block.time_s - now_s:+.0f} s"
-    if any(_tip_wei(one, block.base_fee_wei) < TIP_WEI for one in block.transactions):
+    if any(_tip_wei(transaction, block.base_fee_wei) < TIP_WEI for transaction in block.transactions):
         return "a transaction pays too little"
     return ""
 
@@ -101,9 +101,9 @@ def pays_enough(transaction: bytes) -> bool:
 
 def _tip_wei(transaction: bytes, base_fee_wei: int) -> int:
     """Returns what a transaction pays above the base fee (EIP-1559, EIP-2930), or 0 for other bytes."""
-    begin, tip, most = {b"\x02": (1, 2, 3), b"\x01": (1, 2, 2)}.get(transaction[:1], (0, 1, 1))
+    start, tip_index, max_fee_index = {b"\x02": (1, 2, 3), b"\x01": (1, 2, 2)}.get(transaction[:1], (0, 1, 1))
     try:
-        fields = rlp.decode(transaction[begin:])
-        return min(int.from_bytes(fields[tip]), int.from_bytes(fields[most]) - base_fee_wei)
+        fields = rlp.decode(transaction[start:])
+        return min(int.from_bytes(fields[tip_index]), int.from_bytes(fields[max_fee_index]) - base_fee_wei)
     except (rlp.DecodingError, IndexError, TypeError, RecursionError):
         return 0

@@ -22,7 +22,7 @@ class ConsensusStart(msgspec.Struct, frozen=True, array_like=True):
 
 
 class ValidatorBars(msgspec.Struct, frozen=True, array_like=True):
-    """Lists the ids of the organisations and witnesses that validate with no key.
+    """Lists the ids of the organisations and witnesses that may not validate with any key.
 
     ``number`` counts the majority's decisions about this list, so that none of them can be used twice.
     """
@@ -43,7 +43,7 @@ class Genesis(msgspec.Struct, frozen=True, array_like=True, tag="veil/genesis.1"
     bars: ValidatorBars = ValidatorBars()
 
     def to_bytes(self) -> bytes:
-        """Leaves out bars that were never set, so that every release computes the same digest."""
+        """Encodes the genesis. It leaves out bars that were never set, so that every release computes the same digest."""
         fields = [self.__struct_config__.tag, *msgspec.structs.astuple(self)]
         return msgspec.msgpack.encode(fields if self.bars.number else fields[:-1])
 

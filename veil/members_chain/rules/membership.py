@@ -1,4 +1,4 @@
-"""Decides who validates after a block, from what the registry says at that block."""
+"""Decides which keys validate after a block, from what the registry says at that block."""
 
 from collections.abc import Iterable
 
@@ -10,11 +10,14 @@ POWER = 10
 """Each validator's voting power. With 1, CometBFT would round one of four up to a third, and skip its fast catching up."""
 
 TAKES_BLOCKS = 2
-"""CometBFT's validators change so many blocks after the one that names them."""
+"""CometBFT's validators change this many blocks after the block that names them."""
 
 
 class ChainMembership(msgspec.Struct, frozen=True):
-    """Says who validates, whose keys never validate again, who connects, and who gets gas. Each list is sorted."""
+    """Lists the validators, the keys that never validate again, the peers that may connect, and the accounts that get gas.
+
+    Each list is sorted.
+    """
 
     validators: tuple[bytes, ...]
     removed: tuple[bytes, ...] = ()

@@ -25,7 +25,7 @@ class ChainParty(NamedTuple):
 
 
 class SignedRemoval(msgspec.Struct, frozen=True, tag="veil/validator-removal.1"):
-    """Removes the validators ``lost``. A chain that runs puts it into a block, and a stopped one begins again at ``restart``."""
+    """Removes the validators ``lost``. A running chain puts it into a block, and a stopped one restarts at ``restart``."""
 
     genesis: Bytes32
     lost: tuple[Bytes32, ...]
@@ -50,7 +50,7 @@ class SignedRemoval(msgspec.Struct, frozen=True, tag="veil/validator-removal.1")
         }
 
     def follows(self, membership: ChainMembership) -> bool:
-        """True if it can be the next change. New bars can, whatever keys their organisations have taken meanwhile."""
+        """True if this can be the next change to ``membership``. New bars can, whatever keys their organisations named since."""
         if self.bars:
             return self.bars.number == membership.bars.number + 1
         return set() < {*self.lost} < {*membership.validators}

@@ -1,4 +1,4 @@
-"""Asks for a block whenever a validator comes or goes, and stores whether it came. So a wrong suspicion costs only blocks."""
+"""Asks for a block whenever a validator comes or goes, and stores whether it came. A wrong suspicion costs only blocks."""
 
 import asyncio
 import logging
@@ -24,14 +24,20 @@ log = logging.getLogger(__name__)
 LOOK_S = 1.0
 
 STUCK_S = 120.0
-"""CometBFT ends a silent connection within 105 s, unless a write to it hangs. Meanwhile it refuses that machine, also moved."""
+"""After this long, a silent connection counts as stuck.
+
+CometBFT ends one within 105 s, unless a write to it hangs. Meanwhile it refuses that machine, even at a new address.
+"""
 
 PROVING_BLOCKS = 2
-"""So many blocks show who signs: only the second has the late votes for the first."""
+"""How many blocks it takes to show which validators sign: only the second has the late votes for the first."""
 
 
 class BlockWatch:
-    """Lives as long as one run of CometBFT, beside the validator with ``key``. It keeps its verdict at ``path``."""
+    """Watches for overdue blocks beside the validator with ``key``, for one run of CometBFT.
+
+    Its verdict is stored at ``path``.
+    """
 
     def __init__(
         self, path: Path, key: bytes, application: ChainApplication, comet: CometClient, empty: EmptyBlocks, clock: Clock
@@ -59,7 +65,7 @@ class BlockWatch:
             await asyncio.sleep(LOOK_S)
 
     async def until_a_connection_blocks(self) -> None:
-        """Probes the validators. Returns when the chain waits for a machine that is back, or a dead connection stays."""
+        """Probes the validators. Returns once a dead connection is stuck, or keeps out a machine that the chain waits for."""
         while True:
             connected = await self._comet.peers()
             if any(peer.quiet_s > STUCK_S for peer in connected):

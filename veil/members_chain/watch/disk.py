@@ -32,7 +32,7 @@ class DiskForecast(NamedTuple):
 
     @property
     def warning(self) -> str:
-        """Returns nothing while the disk lasts."""
+        """Returns a warning about the disk; empty while it has enough room."""
         free = f"the disk of the members' chain has {self.free_bytes >> 20:,} MiB free"
         if self.days_left <= WARNING_DAYS:
             return f"{free}, and will be full in about {self.days_left:.0f} days"
@@ -48,7 +48,10 @@ def note_free_space(files: ChainFiles, now_s: float) -> None:
 
 
 def disk_forecast(files: ChainFiles) -> DiskForecast:
-    """Leaves out the day with the largest loss, and that with the largest gain: one download is no trend. Raises OSError."""
+    """Returns the free space, and in how many days it runs out. Raises OSError.
+
+    The days with the largest loss and the largest gain are left out: one download is no trend.
+    """
     free_bytes, losses = shutil.disk_usage(files.root).free, []
     for (earlier_s, before), (later_s, after) in pairwise(_readings(files)):
         losses.append((before - after) * DAY_S / (later_s - earlier_s))

@@ -7,14 +7,17 @@ from veil.store.terms import TERM_S
 from veil.wire.compatibility import RARE_BLOCKS
 
 SHORT_PAUSE_S = 20.0
-"""Release 0.8.0 counts on this pause. It also holds while an account waits for its gas, or a node for the end of a turn."""
+"""How long the short pause between empty blocks is. Release 0.8.0 counts on it.
+
+It also applies while an account waits for its gas, or a node for the end of its turn in the placement log.
+"""
 
 TURN_BLOCKS = 256
 """How far back the machine looks for turns."""
 
 
 class EmptyBlocks:
-    """Decides for the machine that has ``account``. Raises ChainUnavailable."""
+    """Decides when the machine that has ``account`` asks for an empty block. Raises ChainUnavailable."""
 
     def __init__(self, geth: GethClient, registry: RegistryReader, account: bytes) -> None:
         self._geth = geth
@@ -24,7 +27,10 @@ class EmptyBlocks:
         self._judged = (-1, False)
 
     async def is_due(self, head: EvmBlock, rested_s: float, now_s: float) -> bool:
-        """A term gets its block at once, so that its coordinators have listened before the next apply."""
+        """True if an empty block is due.
+
+        A new term gets its block at once, so that its coordinators have listened before the next apply.
+        """
         before, self._term = self._term, int(now_s // TERM_S)
         if self._term > max(before, head.time_s // TERM_S):
             return True

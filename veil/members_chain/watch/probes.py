@@ -1,4 +1,4 @@
-"""Finds validators whose connection is dead: CometBFT needs up to 105 s for that, and has no setting for it.
+"""Finds validators whose connection is dead: CometBFT needs up to 105 s to notice that, and has no setting for it.
 
 A probe opens a connection and reads the first byte of CometBFT's greeting. It sends nothing, and its failure is only a suspicion.
 """
@@ -42,7 +42,7 @@ class ProbeResults:
         return frozenset(peer for peer, count in self._failures.items() if count)
 
     def note(self, peers: Sequence[CometPeer], answered: Mapping[str, bool]) -> bool:
-        """True if a machine answers again, while its old connection is still dead and keeps a new one out."""
+        """Records one round of probes. True if a machine answers again while its old, dead connection keeps a new one out."""
         before, self._failures, is_blocked = self._failures, {}, False
         for peer in peers:
             is_quiet = peer.quiet_s >= PROBE_S

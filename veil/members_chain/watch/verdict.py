@@ -19,14 +19,14 @@ NO_BLOCK_S = 20.0
 """How long validators may go on voting without a result."""
 
 STEP_MAX_S = 2.0
-"""A longer time between two looks counts as this: the machine itself was busy."""
+"""A longer time between two checks counts only as this much: the machine itself was busy."""
 
 
 class ChainVerdict(msgspec.Struct, frozen=True):
     """Holds what the service has found, for the node and the commands."""
 
     release: str
-    """What :func:`service_release` says in the service."""
+    """The value of :func:`service_release` in the service's process."""
     stopped_at: int | None = None
     """The block after which the chain has stopped."""
     cut_off: frozenset[str] = frozenset()
@@ -35,7 +35,7 @@ class ChainVerdict(msgspec.Struct, frozen=True):
 
 @cache
 def service_release() -> str:
-    """Returns Veil's version; nothing if this process has started with the programs of another."""
+    """Returns Veil's version; empty if this process has started with the programs of another release."""
     return "" if missing_programs() else __version__
 
 
