@@ -1,7 +1,9 @@
-"""Defines how figures become a table and slots of it. The description is public JSON, named by its digest in the key epoch.
+"""Defines the encoding: how figures become a table, and which of its slots a demand selects.
 
-A candidate's table says for every demand how much it wants the replica and what it is short of. A demand selects slots of it, and
-what these hold is summed:
+The encoding is public JSON, and the key epoch names its digest.
+
+A candidate's table says for every demand how much it wants the replica and which resources it lacks. A demand selects slots of
+the table, and their values are summed:
 
     level  +  5 if short of cpu  +  5 if short of memory  +  5 if short of disk or of GPUs
 
@@ -10,12 +12,12 @@ whether there is enough of one does not depend on the other. A level depends on 
 each pair of *cells*, which are a few of those sizes. Disk and GPUs have a slot for each pair of sizes. A cell that
 fits in neither cpu nor memory has level 0, and only there both can be short: so the sum stays below VALUES.
 
-A size stands for all demands that are rounded up to it. Ordinarily a candidate says that it has enough if it has for the largest
-of them, so that it never has to refuse because of rounding; optimistically if it has for the least of them, so that nothing that
-fits is missed.
+A size stands for all demands that are rounded up to it. Ordinarily a candidate reports enough room for a size if the largest of
+those demands fits, so that it never has to refuse because of rounding. An *optimistic* candidate does so if the least of them
+fits, so that nothing that fits is missed.
 
-Which slots a demand selects is in integers: two machines must agree on it. A level is the candidate's own word, which nobody
-computes again.
+The slots of a demand are computed in integers, because two machines must agree on them. A level is the candidate's own claim,
+which no other node recomputes.
 
 By default the slots 0 to 195 hold the levels of 14 x 14 cells. Cpu and memory have 270 sizes each, and disk and GPUs 32 x 9. The
 slot 1024 after a level holds its finer level, 0 to 5.
@@ -50,7 +52,7 @@ VALUES = 16
 """A slot has this many possible values, and so has the sum of the slots that a demand selects."""
 
 INFEASIBLE_LEVEL = 5
-"""From here on a candidate has no room; three times this are below VALUES."""
+"""A sum from this level on means that the candidate has no room. Three times this level is below VALUES."""
 
 SELECTED_MAX = 4
 """A demand selects at most this many slots: for level, cpu, memory, and disk with GPUs."""
@@ -65,7 +67,7 @@ MEMORY_A_CORE = 4 * GIB
 """An ordinary machine has this much memory for each core: it says how much cpu is worth how much memory."""
 
 CELLED = 2
-"""This many resources, the first ones, have cells."""
+"""How many resources have cells. They are the first ones in the list."""
 
 Revision = Literal[1, 2]
 """Says how members evaluate and decrypt. In revision 2 they centre a look-up's roundings, leave out the look-ups that a wide one
@@ -77,8 +79,10 @@ Sizes = Annotated[tuple[Size, ...], msgspec.Meta(min_length=2, max_length=FINER_
 
 
 class ResourceScale(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Lists one resource's sizes, ascending from 0, in the unit of the name. Cells are some of them, from the first to the
-    last."""
+    """Lists one resource's sizes, ascending from 0, in the unit that its name gives.
+
+    ``cells`` are a subset of the sizes that includes the first and the last.
+    """
 
     name: Name
     sizes: Sizes
@@ -92,27 +96,36 @@ class ResourceScale(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class Encoding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True, dict=True):
     """Describes tables and slots: first the levels, then cpu, memory, disk with GPUs.
 
-    ``version`` and ``design`` change with the layout and with what a level means, so that no two machines take one for another.
+    ``version`` and ``design`` change with the layout and with what a level means, so that no machine mistakes one for another.
     """
 
     version: Literal[4]
     design: Literal["tables"]
     message_bits: Literal[4]
     resources: Annotated[tuple[ResourceScale, ...], msgspec.Meta(min_length=2, max_length=4)]
-    """The first two have cells, and what is left over of them makes the level; of up to two more there only has to be enough."""
+    """The first two have cells, and what is left over of them decides the level.
+
+    Of up to two more, there only has to be enough.
+    """
     reference: dict[Name, Size]
     """Every node measures what it has left over of the first two resources in these units, which are public."""
     telemetry: Literal["vectors", "pads"] = "vectors"
     """Says how a table reaches the committee: as a ciphertext made for the round, or as a difference under a pad that was checked
     before. Versions that know no pads refuse an epoch with them."""
     demands: Literal["fresh", "repeated", "pads"] = "fresh"
-    """``repeated``: a winner makes the demand again from the workload's figures, and takes no replica that was asked for by
-    another. ``pads``: besides, a demand is a table, which comes as a difference under a pad as telemetry does."""
+    """Says how a demand is made.
+
+    With ``repeated``, a winner makes the demand again from the workload's figures, and accepts no replica that was asked for with
+    a different demand. With ``pads``, a demand is also a table, which comes as a difference under a pad as telemetry does.
+    """
     levels: Scale = "left-over"
     """Says what levels measure where the workload's policy is best-fit: all nodes of an epoch have to mean the same."""
     inputs: Literal["as-sent", "rerandomised"] = "as-sent"
-    """``rerandomised``: evaluators add an encryption of nothing to each input of a circuit, so that no sender can choose the
-    errors of look-ups (:mod:`veil.fhe.evaluation.inputs`). That changes the bytes of results, so all evaluators must agree."""
+    """Says whether evaluators rerandomise the inputs of circuits.
+
+    With ``rerandomised`` they add an encryption of zero to each input, so that no sender can choose the errors of look-ups
+    (:mod:`veil.fhe.evaluation.inputs`). That changes the bytes of results, so all evaluators must agree.
+    """
     revision: Revision = 1
 
     @cached_property
@@ -129,14 +142,16 @@ class Encoding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
 
     @cached_property
     def _asked(self) -> npt.NDArray[np.float64]:
-        """Returns the largest demand of each pair of cells as parts of the reference: (cpu and memory, cells of one, of the
-        other)."""
+        """Returns the largest demand of each pair of cells, as fractions of the reference.
+
+        The shape is (cpu and memory, cells of cpu, cells of memory).
+        """
         parts = [cells / unit for cells, unit in zip(self._cells, self._units, strict=True)]
         return np.stack(np.meshgrid(*parts, indexing="ij"))
 
     @cached_property
     def _starts(self) -> list[int]:
-        """Returns where each part of the slots begins; last, where they end."""
+        """Returns the slot at which each part of the table begins, and then the slot at which the last part ends."""
         counts = [len(resource.sizes) for resource in self.resources]
         others = [prod(counts[CELLED:])] if counts[CELLED:] else []
         cells = prod(len(resource.cells or ()) for resource in self.resources[:CELLED])
@@ -156,8 +171,10 @@ class Encoding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
         return Digest(hashlib.sha256(self.to_json()).digest())
 
     def resized(self, resources: tuple[ResourceScale, ...], reference: dict[Name, int] | None = None) -> "Encoding":
-        """Returns this encoding with other sizes or fewer resources. The default reference is the largest cpu, with
-        MEMORY_A_CORE."""
+        """Returns this encoding with other sizes or fewer resources.
+
+        The default reference is the largest cpu size, with MEMORY_A_CORE for each core.
+        """
         units = {resource.name: resource.maximum for resource in resources[:CELLED]}
         if "memory_bytes" in units and "cpu_milli" in units:
             units["memory_bytes"] = max(1, units["cpu_milli"] * MEMORY_A_CORE // 1000)
@@ -166,8 +183,8 @@ class Encoding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
     def table(self, free: Figures, score: float | None, *, optimistic: bool = False) -> Table:
         """Returns what this candidate answers to every demand: (SLOTS,), each 0 to INFEASIBLE_LEVEL.
 
-        ``score`` is how little it wants the replica, whatever is asked; from SCORE_MAX on it has no room. None is best-fit: the
-        level comes from what would be left over (:mod:`veil.fhe.levels`).
+        ``score`` is how little the candidate wants the replica, whatever is asked; from SCORE_MAX on it has no room. None is
+        best-fit: the level comes from what would be left over (:mod:`veil.fhe.levels`).
         """
         table = np.zeros(SLOTS, np.uint8)
         levels = self._starts[1]
@@ -194,15 +211,19 @@ class Encoding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
 
         Raises LimitExceeded past the largest size (the figure itself stays out of the message).
         """
-        at = [self._rounded_up(resource, getattr(demand, resource.name)) for resource in self.resources]
+        size_indices = [self._rounded_up(resource, getattr(demand, resource.name)) for resource in self.resources]
         cells = [bisect_left(resource.cells or (), getattr(demand, resource.name)) for resource in self.resources[:CELLED]]
-        places = [cells[0] * len(self.resources[1].cells or ()) + cells[1], *at[:CELLED]]
-        if at[CELLED:]:
-            places.append(at[CELLED] * len(self.resources[-1].sizes) + at[-1] if len(at) > CELLED + 1 else at[CELLED])
+        places = [cells[0] * len(self.resources[1].cells or ()) + cells[1], *size_indices[:CELLED]]
+        if size_indices[CELLED:]:
+            places.append(
+                size_indices[CELLED] * len(self.resources[-1].sizes) + size_indices[-1]
+                if len(size_indices) > CELLED + 1
+                else size_indices[CELLED]
+            )
         return tuple(start + place for start, place in zip(self._starts, places, strict=False))
 
     def left_over_score(self, free: Figures, capacity: Figures) -> float:
-        """Returns 0 (full) to nearly 1 (empty): the mean of cpu and memory as parts of the node's own."""
+        """Returns 0 (full) to nearly 1 (empty): the mean of cpu and memory as fractions of the node's capacity."""
         wholes = {resource.name: getattr(capacity, resource.name) for resource in self.resources[:CELLED]}
         parts = [min(1.0, self._figure(place, free) / whole) if whole > 0 else 0.0 for place, whole in enumerate(wholes.values())]
         return min(nextafter(SCORE_MAX, 0), float(np.mean(parts)))
@@ -218,8 +239,8 @@ class Encoding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
 
     def _best_fit(self, free: Figures) -> npt.NDArray[np.int64]:
         """Returns for each pair of cells the finest level after the largest demand in it."""
-        had = [self._figure(place, free) / unit for place, unit in enumerate(self._units)]
-        return SCALES[self.levels](np.array(had)[:, None, None], self._asked)
+        free_parts = [self._figure(place, free) / unit for place, unit in enumerate(self._units)]
+        return SCALES[self.levels](np.array(free_parts)[:, None, None], self._asked)
 
     def _rounded_up(self, resource: ResourceScale, figure: int) -> int:
         if figure < 0 or figure > resource.maximum:
@@ -248,8 +269,10 @@ GPU_SIZES_MAX = 16
 
 
 def sized(maxima: dict[Name, int]) -> tuple[ResourceScale, ...]:
-    """Returns resources up to these maxima, in this order, cpu and memory first, with as many round sizes as there are slots
-    for."""
+    """Returns scales for resources up to these maxima, with as many round sizes as there are slots for.
+
+    They keep the order of ``maxima``, in which cpu and memory come first.
+    """
     gpus = min(GPU_SIZES_MAX, maxima.get("gpu_count", 0) + 1)
     others = DISK_GPU_SLOTS if len(maxima) > CELLED else 0
     counts = {"disk_bytes": DISK_GPU_SLOTS // gpus, "gpu_count": gpus}
@@ -282,13 +305,13 @@ def parse_encoding(text: bytes) -> Encoding:
         raise CiphertextInvalid(
             f"the epoch's encoding is not understood: {error}", hint="update veil or check the epoch"
         ) from error
-    if wrong := _contradiction(encoding, text):
-        raise CiphertextInvalid(f"the epoch's encoding is invalid: {wrong}", hint="check the epoch's publisher")
+    if problem := _contradiction(encoding, text):
+        raise CiphertextInvalid(f"the epoch's encoding is invalid: {problem}", hint="check the epoch's publisher")
     return encoding
 
 
 def _contradiction(encoding: Encoding, text: bytes) -> str | None:
-    """Returns what is wrong with a description whose every field is of its type."""
+    """Returns what is wrong with a description whose fields all have the right types; None if nothing is."""
     celled = {resource.name for resource in encoding.resources[:CELLED]}
     if len({resource.name for resource in encoding.resources}) != len(encoding.resources):
         return "a resource is listed twice"

@@ -1,4 +1,4 @@
-"""Packs lists of byte strings into one: between a node and its children, and in artifacts that have several parts.
+"""Packs a list of byte strings into one: for pipes between a node and its children, and for artifacts with several parts.
 
 A frame on a pipe is its length (8 bytes) and then such a list: a count (4 bytes) and for each part its length (8 bytes) and
 its bytes.
@@ -45,37 +45,37 @@ def unpack(data: bytes) -> list[bytes]:
 
 def read_frame(read: Callable[[int], bytes]) -> list[bytes] | None:
     """Returns the next frame of a blocking stream; None at its end. Raises CiphertextInvalid past FRAME_MAX_BYTES."""
-    head = _exactly(read, LENGTH.size)
+    head = _read_exactly(read, LENGTH.size)
     if len(head) < LENGTH.size:
         return None
     (length,) = LENGTH.unpack(head)
     if length > FRAME_MAX_BYTES:
         raise CiphertextInvalid(f"a frame of {length} bytes, at most {FRAME_MAX_BYTES} are allowed")
-    body = _exactly(read, length)
+    body = _read_exactly(read, length)
     return unpack(body) if len(body) == length else None
 
 
 def framed(parts: Sequence[bytes]) -> bytes:
-    """Returns what :func:`read_frame` reads."""
+    """Returns the list as a frame, which :func:`read_frame` reads."""
     body = pack(parts)
     return LENGTH.pack(len(body)) + body
 
 
 def pieces(parts: Sequence[bytes | Sequence[bytes]]) -> list[bytes]:
-    """Returns what :func:`framed` joins, unjoined: no part is copied. A list among the parts stands for itself packed."""
+    """Returns the pieces that :func:`framed` would join, so that no part is copied. A nested list becomes one packed part."""
     body = _pieces(parts)
     return [LENGTH.pack(sum(map(len, body))), *body]
 
 
 def _pieces(parts: Sequence[bytes | Sequence[bytes]]) -> list[bytes]:
-    found = [_COUNT.pack(len(parts))]
+    chunks = [_COUNT.pack(len(parts))]
     for part in parts:
         content = [part] if isinstance(part, bytes) else _pieces(part)
-        found += [LENGTH.pack(sum(map(len, content))), *content]
-    return found
+        chunks += [LENGTH.pack(sum(map(len, content))), *content]
+    return chunks
 
 
-def _exactly(read: Callable[[int], bytes], count: int) -> bytes:
+def _read_exactly(read: Callable[[int], bytes], count: int) -> bytes:
     pieces = []
     while count > 0:
         piece = read(count)

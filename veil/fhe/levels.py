@@ -2,10 +2,10 @@
 
 Every decision leaks something about the winner's free capacity. How *little* would be left over leaks most: that the node had
 room is a lower bound, and that little would be left is an upper one. How *evenly* the node would be filled tells only which of
-cpu and memory is short, and packs better where machines differ. So ``even`` goes by both (docs/concepts/privacy.md has the
-figures). Epochs of earlier versions have ``left-over``, the first alone.
+cpu and memory is short, and packs better where machines differ. So the scale ``even`` uses both (docs/concepts/privacy.md has the
+figures). Epochs of earlier versions have ``left-over``, which uses only what is left over.
 
-Figures are parts of the reference node: on the first axis cpu, then memory.
+Figures are fractions of the reference node. Their first axis has cpu, then memory.
 """
 
 from collections.abc import Callable, Mapping
@@ -27,18 +27,23 @@ FINEST_LEVELS = LEFT_OVER_LEVELS * FINER_LEVELS
 """Level and finer level, taken as one number, have this many values."""
 
 REFERENCE_PART, DEMAND_TIMES = 0.5, 4.0
-"""Left-over capacity beyond this part of the reference plus this many times the demand counts no more; half or double of either
-packs about as well."""
+"""Left-over capacity counts up to this fraction of the reference plus this many times the demand.
+
+Half or double of either figure packs about as well.
+"""
 
 EVEN_DEMAND_TIMES = 8.0
 """``even`` uses this in the place of DEMAND_TIMES."""
 
 UNEVEN_PART = 0.6
-"""Unevenness makes this part of a score of ``even``: the rest goes by what is left over."""
+"""Unevenness has this weight in a score of ``even``. What is left over has the rest."""
 
 EVEN_LEVELS = (0.0, 0.34, 0.44, 0.54, 0.64, 1.0)
-"""The levels of ``even`` begin at these scores, and end at the last. Found by trying some forty, with the meter and the packing
-simulation, on other seeds than those of the published figures."""
+"""The levels of ``even`` begin at these scores, and end at the last.
+
+They were found by trying some forty sets, with the leakage meter and the packing simulation, on other seeds than those of the
+published figures.
+"""
 
 
 def left_over(had: Parts, asked: Parts) -> npt.NDArray[np.int64]:
@@ -50,8 +55,7 @@ def left_over(had: Parts, asked: Parts) -> npt.NDArray[np.int64]:
 
 
 def even(had: Parts, asked: Parts) -> npt.NDArray[np.int64]:
-    """Returns finest levels by what is left over, and by how much farther apart cpu and memory get, as a part of what was
-    asked."""
+    """Returns finest levels by what is left over, and by how much more uneven cpu and memory get, relative to the demand."""
     left = had - asked
     farther = np.abs(left[0] - left[1]) - np.abs(had[0] - had[1])
     uneven = (1 + farther / np.maximum(asked.sum(axis=0), np.finfo(float).tiny)) / 2
@@ -63,7 +67,7 @@ def even(had: Parts, asked: Parts) -> npt.NDArray[np.int64]:
 
 
 def _emptiness(had: Parts, asked: Parts, demand_times: float) -> Any:
-    """Returns the root of what is left over, as a part of REFERENCE_PART of the reference and some times what is asked."""
+    """Returns the square root of what is left over, relative to REFERENCE_PART plus ``demand_times`` times the demand."""
     part = np.maximum((had - asked).mean(axis=0), 0) / (REFERENCE_PART + demand_times * asked.mean(axis=0))
     return np.sqrt(part)
 

@@ -35,7 +35,7 @@ class EpochMaterial:
         return frames.pack(self.to_parts())
 
     def to_parts(self) -> list[bytes]:
-        """Returns what :meth:`to_bytes` packs: the artifacts themselves, not copies, behind what describes them."""
+        """Returns the parts that :meth:`to_bytes` packs: a header, then the artifacts themselves, which are not copied."""
         head = _Head(
             epoch=self.epoch,
             parameters=self.parameters,

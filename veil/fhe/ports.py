@@ -15,7 +15,7 @@ from veil.types import Digest, Epoch, Figures
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Evaluation:
-    """Holds what an evaluator made of its inputs."""
+    """Holds the result of one evaluation, its digest, and how long it took."""
 
     result: bytes
     digest: Digest
@@ -40,19 +40,22 @@ class Encryptor(Protocol):
         ...
 
     def demand(self, demand: Figures, secret: bytes = b"") -> bytes:
-        """Returns one vector of what is asked, with sizes rounded up. The same ``secret``, 32 random bytes, makes the same vector
-        again; without one it is fresh. Raises LimitExceeded past the largest encodable size."""
+        """Returns one vector of what is asked, with sizes rounded up.
+
+        The same ``secret``, 32 random bytes, makes the same vector again; without one it is fresh. Raises LimitExceeded past the
+        largest encodable size.
+        """
         ...
 
     def check_telemetry(self, vector: bytes) -> None:
-        """Raises CiphertextInvalid unless it has the form (length, epoch, key) of a telemetry vector."""
+        """Raises CiphertextInvalid unless ``vector`` has the form (length, epoch, key) of a telemetry vector."""
         ...
 
     def check_demand(self, vector: bytes) -> None: ...
 
     @property
     def repeats_demands(self) -> bool:
-        """True if winners make a demand again, from the figures and their content key, before they take a replica."""
+        """True if winners make a demand again, from the figures and their content key, before they accept a replica."""
         ...
 
     @property
@@ -61,9 +64,9 @@ class Encryptor(Protocol):
         ...
 
     def ask(self, pad: Table, demand: Figures) -> bytes:
-        """Returns what a replica asks for, as a table, less the pad's: :meth:`add` makes the demand vector of both.
+        """Returns a demand's table minus the pad's table. :meth:`add` makes the demand vector of that and the pad.
 
-        Two under one pad tell the difference of two demands. Raises LimitExceeded past the largest encodable size.
+        Using one pad twice reveals the difference of the two demands. Raises LimitExceeded past the largest encodable size.
         """
         ...
 
@@ -85,12 +88,14 @@ class Encryptor(Protocol):
         ...
 
     def difference(self, pad: Table, free: Figures, score: float | None, *, optimistic: bool = False) -> bytes:
-        """Returns what :meth:`telemetry` says, less the pad's table. Two under one pad tell both tables' difference."""
+        """Returns the table of :meth:`telemetry` minus the pad's.
+
+        Using one pad twice reveals the difference of the two tables.
+        """
         ...
 
     def add(self, pad: bytes, difference: bytes) -> bytes:
-        """Returns the telemetry vector that a pad and a difference make. Raises CiphertextInvalid for a difference of the wrong
-        form."""
+        """Returns the telemetry vector that a pad and a difference make. Raises CiphertextInvalid for a malformed difference."""
         ...
 
 
@@ -109,7 +114,7 @@ class Evaluator(Protocol):
     async def close(self) -> None: ...
 
     def wake(self) -> None:
-        """Says that an evaluation is likely soon, and returns at once. An evaluation without it may only take longer."""
+        """Announces that an evaluation is likely soon, and returns at once. Without this call, an evaluation may take longer."""
         ...
 
     async def evaluate(self, circuit: str, demand: bytes, telemetry: Sequence[bytes | None]) -> Evaluation:
@@ -122,17 +127,17 @@ class Evaluator(Protocol):
 
 
 class Decryptor(Protocol):
-    """Holds one committee member's share of the epoch's secret key. It is no oracle: its caller checks first."""
+    """Holds one committee member's share of the epoch's secret key. Its caller checks first what may be decrypted."""
 
     member: int
     """The member has this 1-based Shamir index."""
 
     def partial(self, result: bytes, quorum: Sequence[int]) -> bytes:
-        """Returns this member's partial decryptions of every bit of ``result``, one for each threshold-subset of ``quorum`` it is
-        in.
+        """Returns this member's partial decryptions of every bit of ``result``.
 
-        A quorum has threshold to threshold + 2 members. The same for the same result and quorum, whenever asked, and a
-        subset's part is the same in each quorum. Raises CiphertextInvalid for a foreign result or quorum.
+        There is one for each subset of ``quorum`` that has the threshold's size and includes this member. A quorum has threshold
+        to threshold + 2 members. The same result and quorum always give the same bytes, and a subset's part is the same in each
+        quorum. Raises CiphertextInvalid for a foreign result or quorum.
         """
         ...
 
@@ -155,7 +160,7 @@ class Opened:
     checked: bool
     """True if several subsets opened, so that a single liar cannot have changed the bits. False for a quorum of the threshold."""
     liars: tuple[int, ...]
-    """Names the member that sent wrong partials; empty also when it lied in too few subsets to be told from others in them."""
+    """Names the member that sent wrong partials. It is also empty if that member lied in too few subsets to be singled out."""
 
 
 class Combiner(Protocol):
@@ -164,9 +169,9 @@ class Combiner(Protocol):
     def open(self, result: bytes, quorum: Sequence[int], partials: Mapping[int, bytes]) -> Opened:
         """Returns the bits, from the partials that members of ``quorum`` made for it.
 
-        All of them, or as many as there are: with the threshold's number the bits are not checked. Raises FheUnavailable
-        when there are fewer; PartialInvalid (with the member) for a malformed one;
-        DecryptionDisputed when they contradict each other, or are no bits, and no single member explains it.
+        Not all members need to have answered, but with only the threshold's number the bits are not checked. Raises
+        FheUnavailable when there are fewer; PartialInvalid (with the member) for a malformed one; DecryptionDisputed when they
+        contradict each other, or are no bits, and no single member explains it.
         """
         ...
 

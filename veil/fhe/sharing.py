@@ -39,16 +39,18 @@ def split_secret(secret: bytes, n: int, t: int) -> list[bytes]:
 
 
 def join_secret(shares: Mapping[int, bytes]) -> bytes:
-    """Returns the secret, from shares by holder (1-based). Raises CiphertextInvalid when they are too few or do not belong
-    together."""
+    """Returns the secret, from shares by holder (1-based).
+
+    Raises CiphertextInvalid if they are too few or do not belong together.
+    """
     values: dict[int, int] = {}
     forms = set()
     for holder, share in shares.items():
         if len(share) != SHARE_BYTES:
             raise CiphertextInvalid(f"the share of holder {holder} has {len(share)} bytes", hint="ask for it again")
-        magic, version, threshold, size, named = _HEADER.unpack_from(share)
+        magic, version, threshold, size, named_holder = _HEADER.unpack_from(share)
         values[holder] = int.from_bytes(share[_HEADER.size :], "big")
-        if (magic, version, named) != (_MAGIC, _VERSION, holder) or values[holder] >= FIELD:
+        if (magic, version, named_holder) != (_MAGIC, _VERSION, holder) or values[holder] >= FIELD:
             raise CiphertextInvalid(
                 f"the share of holder {holder} is malformed or belongs to another holder", hint="ask for it again"
             )

@@ -1,4 +1,4 @@
-"""Chooses which sizes of a resource an epoch tells apart: round figures, as far apart as squares, of disk as fourth powers.
+"""Chooses which sizes of a resource an epoch tells apart: round figures, spaced like squares (for disk, fourth powers).
 
 People ask for round figures and buy machines of round figures, so a list of sizes that lacks them rounds nearly everything;
 quadratic spacing has fine steps where small ones are needed and loses least where figures are not round. A disk has few sizes and
@@ -20,15 +20,15 @@ ROUND: dict[str, tuple[int, ...]] = {
     "disk_bytes": _POWERS_OF_TWO,
     "gpu_count": _POWERS_OF_TWO,
 }
-"""Lists each resource's steps, ascending: a figure is rounder the larger the largest step is that divides it."""
+"""Lists each resource's steps, ascending. The larger the step that divides a figure, the rounder the figure is."""
 
 
 @cache
 def round_sizes(name: str, maximum: int, count: int) -> tuple[int, ...]:
-    """Returns ``count`` sizes from 0 to ``maximum``, or every whole figure where there are not so many.
+    """Returns ``count`` sizes from 0 to ``maximum``, or every whole figure if there are fewer of those.
 
-    One size after the other goes into the gap that is widest by the difference of roots (square, of disk fourth), at the roundest
-    figure of that gap's middle half. Integers only: every machine makes the same list.
+    Each size in turn goes into the widest gap, at the roundest figure of that gap's middle half. A gap's width is the difference
+    of its ends' square roots (for disk, fourth roots). It uses integers only, so every machine makes the same list.
     """
     times = 2 if name == "disk_bytes" else 1
     sizes, gaps = [0, maximum], [_gap(times, 0, maximum)]
@@ -42,7 +42,7 @@ def round_sizes(name: str, maximum: int, count: int) -> tuple[int, ...]:
 
 
 def _root(figure: int, times: int) -> int:
-    """Returns the square root, so many times, and times 2^30."""
+    """Takes the square root ``times`` times, and returns the result multiplied by 2^30."""
     scaled = figure << (30 << times)
     for _ in range(times):
         scaled = isqrt(scaled)
@@ -50,7 +50,7 @@ def _root(figure: int, times: int) -> int:
 
 
 def _power(root: int, times: int) -> int:
-    """Returns the figure whose root it is, rounded down."""
+    """Inverts :func:`_root`, rounding down."""
     for _ in range(times):
         root *= root
     return root >> (30 << times)
@@ -62,13 +62,13 @@ def _gap(times: int, low: int, high: int) -> tuple[int, int, int]:
 
 
 def _roundest(steps: tuple[int, ...], times: int, low: int, high: int) -> int:
-    """Returns the figure between that is a multiple of the largest step, the one nearest to the middle of the roots."""
+    """Returns the roundest figure in the middle half of the gap. Among equally round ones, it is the nearest to the middle."""
     near, far = _root(low, times), _root(high, times)
     first, middle, last = (_power((near * (4 - part) + far * part) // 4, times) for part in (1, 2, 3))
     first, last = max(first, low + 1), min(last, high - 1)
     for step in reversed(steps):
         below, above = middle // step * step, -(-middle // step) * step
-        found = [figure for figure in (below, above) if first <= figure <= last]
-        if found:
-            return min(found, key=lambda figure: abs(figure - middle))
+        candidates = [figure for figure in (below, above) if first <= figure <= last]
+        if candidates:
+            return min(candidates, key=lambda figure: abs(figure - middle))
     return min(max(middle, low + 1), high - 1)

@@ -17,7 +17,7 @@ capnp: Any = _pycapnp
 """The module's names are made at run time, so no type checker sees them."""
 
 _TRAVERSAL_WORDS = 1 << 40
-"""Cap'n Proto's guard against amplification is too low for evaluation keys; the bytes are held already."""
+"""Raises Cap'n Proto's guard against amplification, which is too low for evaluation keys. Their bytes are in memory already."""
 
 
 @lru_cache(maxsize=1)
@@ -61,19 +61,19 @@ KEY_KINDS = ("lweBootstrapKeys", "lweKeyswitchKeys")
 
 
 def evaluation_keys(client: bytes, fill: Callable[[str, int], bytes]) -> bytes:
-    """Returns serialised evaluation keys as a client specification asks for them, each payload ``fill(its name, its bytes)``."""
+    """Returns serialised evaluation keys that fit a client specification. Each payload is ``fill(its name, its size)``."""
     keyset = json.loads(client)["keyset"]
     message = schema().EvaluationKeyset.new_message()
     for kind, words in zip(KEY_KINDS, (_bootstrap_words, _keyswitch_words), strict=True):
         for index, (info, key) in enumerate(zip(keyset[kind], message.init(kind, len(keyset[kind])), strict=True)):
             _fill(key.init("info"), info)
             key.init("payload").init("data", 1)[0] = fill(f"{kind}/{index}/0", 8 * (SEED_WORDS + words(info["params"])))
-    written: bytes = message.to_bytes()
-    return written
+    serialised: bytes = message.to_bytes()
+    return serialised
 
 
 SEED_WORDS = 2
-"""A seed of this many words stands before each key: all but the bodies of its ciphertexts is made of it."""
+"""A seed of this many words precedes each key. All of its ciphertexts but their bodies is derived from that seed."""
 
 
 def _bootstrap_words(params: dict[str, int]) -> int:
@@ -86,7 +86,7 @@ def _keyswitch_words(params: dict[str, int]) -> int:
 
 
 def payloads(evaluation_keys: bytes) -> list[bytes]:
-    """Returns what the keys consist of, in order."""
+    """Returns the payloads of all keys, in order."""
     return [key.payload for kind in seeded_keys(evaluation_keys) for key in kind]
 
 

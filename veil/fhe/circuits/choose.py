@@ -6,7 +6,9 @@ from veil.fhe.circuits.torus import Numbers, joined
 
 
 def choose(scores: Numbers) -> Numbers:
-    """Returns the bits, shape (n + 1,). No candidate fits where the least score is that of the infeasible: the same look-up says
-    so."""
+    """Returns the bits, shape (n + 1,).
+
+    No candidate fits if the least score is INFEASIBLE, and the same look-up tests that.
+    """
     best = tables.least(scores)
     return tables.is_zero(joined((scores - best, best - INFEASIBLE)), signed=True)

@@ -6,6 +6,6 @@ from veil.fhe.encoding import INFEASIBLE_LEVEL
 
 
 def choose(scores: Sequence[int]) -> list[int]:
-    """Returns one bit a candidate that has the least score, then "none fits" (with it, the infeasible ones are all marked)."""
+    """Returns a bit for each candidate, 1 if it has the least score, then "none fits". If none fits, all are marked."""
     best = min(scores)
     return [int(value == best) for value in scores] + [int(best >= INFEASIBLE_LEVEL)]

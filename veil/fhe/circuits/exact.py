@@ -15,7 +15,7 @@ from veil.fhe.circuits.top import best_levels
 from veil.fhe.circuits.torus import OUTPUT_STEP, STEP, Numbers, joined
 
 WON = OUTPUT_STEP // STEP
-"""Stands for a winner: it is an output's 1, and more than two scores and a coin differ by."""
+"""A winner has this value. It equals an output's 1, and exceeds any difference of two scores plus a coin."""
 
 
 def choose(level: Numbers, *, noisy: bool = False) -> Numbers:

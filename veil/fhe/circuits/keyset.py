@@ -1,7 +1,7 @@
 """States the keys under which all circuits run: their dimensions, decompositions and noise.
 
-They keep P_ERROR for the largest sum of look-ups in any circuit. ``python -m bench.parameters --search`` asks Concrete's
-optimiser for the smallest that do, and tests compare its noise with the one stated here.
+These keys keep the error probability within P_ERROR for the largest sum of look-ups in any circuit. ``python -m bench.parameters
+--search`` asks Concrete's optimiser for the smallest that do, and tests compare its noise with the one stated here.
 
 The security level sets the noise of every key, the public key's included, and with that the dimensions. Both levels bootstrap
 with the same polynomials and decompositions.
@@ -42,7 +42,7 @@ VARIANCES: dict[SecurityBits, dict[int, float]] = {
 """Encryptions under a secret of each dimension have noise of this variance, on a torus of length 1."""
 
 SUMMED: dict[SecurityBits, int] = {128: 15, 132: 16}
-"""No ordinary look-up reads more noise than that of so many look-ups: a rank of 16 sums 15, and a ``top`` 16."""
+"""No ordinary look-up reads more noise than that of this many look-ups' outputs: a rank of 16 sums 15, and a ``top`` 16."""
 
 WIDE_BITS = 22
 """A wide look-up leaves room for this many bits, and only the highest one carries information."""
@@ -97,7 +97,7 @@ def output_secret(parameters: Parameters) -> int:
 
 
 def specification(parameters: Parameters, security: SecurityBits) -> bytes:
-    """Returns the keys in Concrete's words: its client specification of SPECIFIED_PLACES look-ups under them.
+    """Returns the keys in Concrete's format: its client specification of SPECIFIED_PLACES look-ups under them.
 
     Ceremonies make keys by it, and dealers compare its digest. The bytes are those that Concrete's compiler writes.
     """
@@ -115,7 +115,10 @@ _BINARY = {"keyType": "binary"}
 
 
 def _keyset(parameters: Parameters, security: SecurityBits) -> dict[str, Any]:
-    """Each kind of look-up has two secrets: that of its outputs, and then the one that it switches to."""
+    """Returns the specification's key set.
+
+    Each kind of look-up has two secrets: that of its outputs, and the one it switches to.
+    """
     secrets, bootstrap, switch = [], [], []
     for kind, sizes in enumerate(look_ups(parameters, security)):
         large, small = 2 * kind, 2 * kind + 1

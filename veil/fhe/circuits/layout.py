@@ -1,7 +1,7 @@
 """Defines what a circuit reads of candidates.
 
-Of every candidate a circuit reads the sum of the slots that the demand selects of its table, its level; and the profile
-``precise`` the sum of those FINER_SHIFT further. Both are numbers 0..15; honest ones are 0..15 and 0..5.
+Of every candidate, a circuit reads its level: the sum of the slots that the demand selects of its table. The profile ``precise``
+also reads the sum of the slots FINER_SHIFT further on. Both are numbers 0..15; honest ones are 0..15 and 0..5.
 """
 
 from collections.abc import Sequence

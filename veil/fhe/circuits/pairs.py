@@ -7,9 +7,9 @@ scores are nor which were equal. Infeasible candidates come last, and one bit ea
 The outcomes of all pairs say the same as the ranks that follow from them, so ranks are not computed where the outcomes are few
 enough to be opened (:data:`veil.fhe.circuits.spec.OPENED_PAIRS_MAX`). :mod:`veil.fhe.circuits.rank` has what is done with more.
 
-``precise`` tells equal scores apart by the finer level, of which it keeps four values: one more look-up a pair makes -4, 0 or 4
-of the scores' difference, and that and the difference of two finer levels have four bits together. Infeasible candidates all
-get the same finer level, or their order would tell it.
+``precise`` tells equal scores apart by the finer level, of which it keeps four values: one more look-up for each pair maps the
+scores' difference to -4, 0 or 4, and the sum of that and the difference of two finer levels fits into four bits. Infeasible
+candidates all get the same finer level, or their order would reveal it.
 
 Everything here is computed from honest scores and finer levels, which any ciphertext gives (:mod:`veil.fhe.circuits.tables`), so
 for any telemetry all outputs are bits, and those of some honest table.
@@ -51,7 +51,7 @@ def _compared(scores: Numbers, finer: Numbers | None) -> Numbers:
 
 
 def _differences(values: Numbers) -> Numbers:
-    """Returns for each pair the earlier value less the later one."""
+    """Returns for each pair the earlier value minus the later one."""
     return joined([values[:-step] - values[step:] for step in range(1, len(values))])
 
 

@@ -1,10 +1,10 @@
 """The profile ``precise`` chooses the first candidate that has the least score and, among those, the least finer level.
 
-7 n look-ups or so. A candidate's finer level t is one look-up on ``8 b + v``: b is 0 where it has the least score, else 1,
-and v is what it sent, honestly 0..5. It gives -3..2 by v where b is 0, and 3 where b is 1. Any v makes it return one of these or
-(past the padding bit) its negative, which again is -3..3: one that an honest candidate could have, namely 3 that of one which
-has not the least score, and any other that of one which has it. Sending the least score changes neither the least score nor the
-others' part, so outputs are those of some honest table.
+It takes about 7 n look-ups. A candidate's finer level t is one look-up on ``8 b + v``: b is 0 where it has the least score, else
+1, and v is what it sent, honestly 0..5. It gives -3..2 by v where b is 0, and 3 where b is 1. Any v makes it return one of these
+or (past the padding bit) its negative, which again is -3..3. An honest candidate could have each of these: 3 if it does not have
+the least score, and any other value if it does. Sending the least score changes neither the least score nor the others' part, so
+outputs are those of some honest table.
 
 The first of several marks is the one with none before it in its group and no group with a mark before its own. All these
 counts are at least 0 and only their sum matters: a mark is the first where ``marks before + (1 - mark) + groups before`` is 0.

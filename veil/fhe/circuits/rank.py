@@ -4,9 +4,10 @@ Up to 16 candidates it is a strict order. A candidate's rank is the number of th
 before it. Its digits are outputs of one bit each, because outputs of one bit leave the most room for the noise that hides the
 key when they are opened.
 
-Beyond, pairs are too many. The least score is found, and once more without those that have it: their differences from the
-least (0) become 7, more than any. With the others that fit that makes three classes; inside a class candidates tie. With
-``precise`` the first class are those that ``choose`` would mark but for its lot, the second the others of least score.
+Beyond 16, the pairs are too many. The circuit finds the least score, and then again without the candidates that have it: their
+differences from the least (0) become 7, more than any. With the others that fit that makes three classes; inside a class
+candidates tie. With ``precise`` the first class are those that ``choose`` would mark if it did not pick one by position, the
+second the others of least score.
 
 Epochs of earlier versions have ranks of few candidates too, where today's have pairs.
 
@@ -38,8 +39,8 @@ def _by_pairs(scores: Numbers, finer: Numbers | None) -> list[Numbers]:
     earlier = np.concatenate([np.arange(count - step) for step in range(1, count)])
     later = np.concatenate([np.arange(step, count) for step in range(1, count)])
     places = np.arange(count)
-    # A candidate has those before it that it does not beat, which are its position less those that it beats, and
-    # those after it that beat it.
+    # A candidate's rank counts the earlier ones that it does not beat (its position minus those that it beats), and the later
+    # ones that beat it.
     after = outcomes @ (earlier[:, None] == places) + places
     ranks = after - outcomes @ (later[:, None] == places)
     return [_digit(ranks, digit) for digit in range(rank_bits(count))]
@@ -53,10 +54,10 @@ def _by_classes(scores: Numbers, finer: Numbers | None) -> list[Numbers]:
     if finer is not None:
         above = scores - tables.least(scores)
         return [least_finer(above, finer), tables.is_zero(above)]
-    classes, left = [], scores
+    classes, remaining = [], scores
     for place in range(RANK_MINIMA):
-        above = left - tables.least(left)
+        above = remaining - tables.least(remaining)
         classes.append(tables.is_zero(above))
         if place < RANK_MINIMA - 1:
-            left = above.look_up(lambda value: np.where(value == 0, FAR, value))
+            remaining = above.look_up(lambda value: np.where(value == 0, FAR, value))
     return classes

@@ -25,14 +25,14 @@ Shape = Literal["choose", "rank", "pairs", "top"]
 CANDIDATES_MAX = 64
 
 OPENED_PAIRS_MAX = 8
-"""Up to so many candidates an order is given as the outcomes of all pairs.
+"""Up to this many candidates, an order is given as the outcomes of all pairs.
 
-Of more, these are many more bits than the digits of ranks: an epoch could open fewer results, and a ``flooded`` one would
-spend on outputs what it saves on ranks.
+For more candidates, these are many more bits than the digits of ranks: an epoch could open fewer results, and a ``flooded`` one
+would spend on outputs what it saves on ranks.
 """
 
 PAIRS_MAX = 16
-"""Up to so many candidates a rank is a strict order, from all pairs: its sums have four bits. Beyond, ranks are classes."""
+"""Up to this many candidates, a rank is a strict order from all pairs, whose sums have four bits. Beyond, ranks are classes."""
 
 RANK_MINIMA = 2
 """Beyond PAIRS_MAX a rank tells the best from the second best, and these from the others that fit: three classes.
@@ -44,7 +44,7 @@ CLASSES_MIN = 27
 """A rank by classes has at least this many candidates: a shorter result could be taken for one of pairs, by its length."""
 
 EVERY_SIZE_MAX = 8
-"""Up to so many candidates an epoch has a circuit for each number of them: an empty place costs as much as a taken one."""
+"""Up to this many candidates, an epoch has a circuit for each number of them: an empty place costs as much as a taken one."""
 
 CIRCUITS_MAX = 120
 """An epoch names at most this many circuits (:class:`veil.wire.nodes.KeyEpoch`)."""
@@ -72,7 +72,7 @@ class CircuitSpec(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_
     shape: Shape
     candidates: int
     marks: int = 1
-    """A ``top`` asks for this many marks; as many as ``candidates`` mean all that fit. Every other shape has 1."""
+    """A ``top`` asks for this many marks; a value equal to ``candidates`` means all that fit. Every other shape has 1."""
     exact: bool = False
     """True if ties make no further marks."""
 
@@ -174,13 +174,15 @@ def circuits_of(profiles: Sequence[Profile], sizes: Sequence[int], *, sealed: bo
 
 
 def epoch_circuits(profiles: Sequence[Profile], sizes: Sequence[int], *, sealed: bool = False) -> tuple[CircuitSpec, ...]:
-    """Returns :func:`circuits_of` with all smaller sizes up to EVERY_SIZE_MAX, or without them where the epoch could not name so
-    many. Sealed marks are exact."""
+    """Returns :func:`circuits_of` for these sizes and all smaller ones up to EVERY_SIZE_MAX.
+
+    The smaller sizes are left out if the epoch could not name so many circuits. With ``sealed`` marks the circuits are exact.
+    """
     smaller = [size for size in range(2, min(EVERY_SIZE_MAX + 1, max(sizes, default=0))) if size not in sizes]
     circuits = circuits_of(profiles, sorted((*sizes, *smaller)), sealed=sealed)
     most = CIRCUITS_MAX if sealed else UNSEALED_CIRCUITS_MAX
-    named = circuits if len(circuits) <= most else circuits_of(profiles, sizes, sealed=sealed)
-    return tuple(map(made_exact, named)) if sealed else named
+    chosen = circuits if len(circuits) <= most else circuits_of(profiles, sizes, sealed=sealed)
+    return tuple(map(made_exact, chosen)) if sealed else chosen
 
 
 def _tops(candidates: int) -> list[CircuitSpec]:
@@ -189,7 +191,7 @@ def _tops(candidates: int) -> list[CircuitSpec]:
 
 
 def _ordering(candidates: int) -> Shape:
-    """Returns the shape in which an epoch orders so many."""
+    """Returns the shape by which an epoch orders this many candidates."""
     return "pairs" if candidates <= OPENED_PAIRS_MAX else "rank"
 
 
@@ -221,7 +223,7 @@ def lookups(spec: CircuitSpec, parameters: Parameters = "plain", revision: Revis
 
 
 def _top_lookups(spec: CircuitSpec) -> int:
-    """Counts those before the outputs, each of which takes one more in both parameter sets."""
+    """Counts the look-ups of a ``top`` before its outputs. Each output takes one more in both parameter sets."""
     count, shifted = spec.candidates, spec.marks < spec.candidates
     marking = count + len(counted_apart(count, cap=1, shifted=shifted)) + 1
     if spec.exact:

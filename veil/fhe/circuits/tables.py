@@ -23,7 +23,7 @@ def scores(level: Numbers) -> Numbers:
 
 
 def is_zero(values: Numbers, *, signed: bool = False, step: int = OUTPUT_STEP) -> Numbers:
-    """Returns a bit for each place: an output, unless ``step`` is another."""
+    """Returns a bit for each place, 1 where the value is 0. By default the bits have the scale of outputs."""
     return values.look_up(lambda value: value == 0, signed=signed, step=step)
 
 
@@ -33,14 +33,14 @@ def misfits(scores: Numbers, *, step: int = OUTPUT_STEP) -> Numbers:
 
 
 def least(values: Numbers) -> Numbers:
-    """Returns the least of a vector, as a vector of one: of two it is ``b + min(a - b, 0)``, and no index travels up the tree."""
+    """Returns the minimum, as a vector of one. For two values it is ``b + min(a - b, 0)``; no index travels up the tree."""
     while len(values) > 1:
         values = halved(values)
     return values
 
 
 def halved(values: Numbers) -> Numbers:
-    """Returns the lesser of each place in the first half and its like in the second, and then an odd last one."""
+    """Returns the lesser of each place in the first half and its partner in the second, followed by an odd last value."""
     half = len(values) // 2
     left, right = values[:half], values[half : 2 * half]
     smaller = right + (left - right).look_up(lambda value: np.minimum(value, 0), signed=True)

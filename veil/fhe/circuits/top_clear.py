@@ -9,10 +9,10 @@ LAST_LEVELS = (0, 1, 3, INFEASIBLE_LEVEL - 1)
 
 
 def top(scores: Sequence[int], marks: int) -> list[int]:
-    """Returns one bit a candidate, then "none fits" (with it, no candidate is marked).
+    """Returns a bit for each candidate, then "none fits" (with it, no candidate is marked).
 
-    The marked are those up to the first of LAST_LEVELS that takes in ``marks`` candidates, or else all that fit. So ties can
-    make more marks than were asked for, and a lack of room fewer.
+    The marked candidates are those up to the first of LAST_LEVELS that includes ``marks`` candidates, or else all that fit. So
+    ties can make more marks than were asked for, and a lack of room fewer.
     """
     last = next((last for last in LAST_LEVELS if sum(score <= last for score in scores) >= marks), LAST_LEVELS[-1])
     return [int(score <= last) for score in scores] + [int(min(scores) >= INFEASIBLE_LEVEL)]

@@ -42,7 +42,7 @@ class LookUps(Protocol):
 
 @dataclass(frozen=True, slots=True, repr=False)
 class Numbers:
-    """Holds a vector of encrypted numbers. In a sum or a difference, a vector of one goes with every place."""
+    """Holds a vector of encrypted numbers. In a sum or a difference, a vector of one applies to every place."""
 
     rows: Rows
     keys: LookUps
@@ -105,8 +105,8 @@ class Numbers:
         secret key to know or to steer them. The table is closed under negation, because the phases are anywhere.
         """
         hashed = hashlib.shake_256(b"veil/ties/1" + self.rows.astype("<u8").tobytes()).digest(count * self.rows[0].nbytes)
-        anywhere = self._with(np.frombuffer(hashed, "<u8").reshape(count, -1))
-        centred = anywhere.look_up(lambda value: 2 * (value * below // VALUES) - (below - 1), step=STEP // 2)
+        random_phases = self._with(np.frombuffer(hashed, "<u8").reshape(count, -1))
+        centred = random_phases.look_up(lambda value: 2 * (value * below // VALUES) - (below - 1), step=STEP // 2)
         return centred._moved(_words(below - 1, STEP // 2))
 
     def quietened(self) -> "Numbers":

@@ -24,23 +24,27 @@ class ThresholdCombiner:
     def open(self, result: bytes, quorum: Sequence[int], partials: Mapping[int, bytes]) -> Opened:
         """Opens a result, as :meth:`veil.fhe.ports.Combiner.open` describes."""
         ordered = check_quorum(quorum, self._threshold)
-        given = answered(ordered, partials, self._threshold)
+        responders = answered(ordered, partials, self._threshold)
         rows = vectors.open_result(result, self._key)
         digest = hashlib.sha256(result).digest()
-        parts = {member: wire.unpack(partials[member], digest, ordered, self._threshold, member, len(rows)) for member in given}
+        parts = {
+            member: wire.unpack(partials[member], digest, ordered, self._threshold, member, len(rows)) for member in responders
+        }
         openings = {
             subset: threshold.open_bits(rows, [parts[member][subset] for member in subset])
-            for subset in subsets(given, self._threshold)
+            for subset in subsets(responders, self._threshold)
         }
-        return verdict(openings, given, self._threshold)
+        return verdict(openings, responders, self._threshold)
 
     def open_rows(self, quorum: Sequence[int], partials: Mapping[int, bytes], count: int) -> Opened:
         """Opens a group of rows, as :meth:`veil.fhe.ports.Combiner.open_rows` describes."""
         ordered = check_quorum(quorum, self._threshold)
-        given = answered(ordered, partials, self._threshold)
-        read = {member: wire.unpack_rows(partials[member], ordered, self._threshold, member, count) for member in given}
-        openings = {subset: _bits([read[member] for member in subset], subset) for subset in subsets(given, self._threshold)}
-        return verdict(openings, given, self._threshold)
+        responders = answered(ordered, partials, self._threshold)
+        unpacked = {member: wire.unpack_rows(partials[member], ordered, self._threshold, member, count) for member in responders}
+        openings = {
+            subset: _bits([unpacked[member] for member in subset], subset) for subset in subsets(responders, self._threshold)
+        }
+        return verdict(openings, responders, self._threshold)
 
 
 def _bits(partials: Sequence[wire.RowsPartial], subset: Subset) -> list[int] | None:

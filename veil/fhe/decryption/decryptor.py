@@ -1,4 +1,4 @@
-"""Makes one committee member's partial decryptions. It is no oracle: the caller checks what it opens. Needs numpy only."""
+"""Makes one committee member's partial decryptions. The caller checks what may be opened. Needs numpy only."""
 
 import hashlib
 from collections.abc import Sequence
@@ -17,7 +17,7 @@ from veil.types import Epoch, Secret
 
 
 class ThresholdDecryptor:
-    """Implements Decryptor from a member's share, and its epoch's revision. Raises CiphertextInvalid when it is no share."""
+    """Implements Decryptor with a member's share and its epoch's revision. Raises CiphertextInvalid for a malformed share."""
 
     def __init__(self, share: Secret, revision: Revision = 1) -> None:
         self._revision = revision
@@ -58,8 +58,8 @@ class ThresholdDecryptor:
     ) -> dict[Subset, list[int]]:
         """Returns the weighted and hidden ``products`` of all rows, for each subset that this member is in."""
         digests = [hashlib.sha256(row.astype("<u8").tobytes()).digest() for row in rows]
-        mine = subsets(quorum, self._share.threshold, self.member)
-        return {subset: self._part(products, result, digests, subset) for subset in mine}
+        own_subsets = subsets(quorum, self._share.threshold, self.member)
+        return {subset: self._part(products, result, digests, subset) for subset in own_subsets}
 
     def _part(self, products: Sequence[int], result: bytes, rows: Sequence[bytes], subset: Subset) -> list[int]:
         weight = threshold.weight(self.member, subset)

@@ -71,14 +71,13 @@ def flood_deviation_log2(subset: int) -> float:
 
 
 def openings(members: int, threshold: int) -> int:
-    """Counts the subsets that may open a bit when each honest member answers for one largest quorum of its own and its
-    subsets."""
+    """Counts the subsets that may open a bit, if each honest member answers for a largest quorum of its own and its subsets."""
     largest = min(members, threshold + QUORUM_EXTRA_MAX)
     return math.comb(largest, threshold) * (members - threshold + 1)
 
 
 def averaging(members: int, threshold: int) -> float:
-    """Returns by what averaging over all subsets divides the variance of one flood, for an attacker with threshold - 1 shares.
+    """Returns the factor by which averaging over all subsets shrinks a flood's variance, given threshold - 1 stolen shares.
 
     Each honest member answers for one quorum of up to threshold + 2 members and for its subsets, as many as there are, and the
     attacker may name another quorum to each. A subset with h honest members is averaged with weight 1/h, and needs all h to
@@ -86,11 +85,11 @@ def averaging(members: int, threshold: int) -> float:
     """
     largest, others = min(members, threshold + QUORUM_EXTRA_MAX), threshold - 1
     honest = largest - others
-    each = sum(
+    per_member = sum(
         math.comb(honest - 1, count - 1) * math.comb(others, threshold - count) / count**2
         for count in range(1, min(honest, threshold) + 1)
     )
-    return (members - others) * each
+    return (members - others) * per_member
 
 
 def output_noise_log2(parameters: Parameters, dealers: int = 1) -> float:
@@ -121,9 +120,9 @@ def key_found(parameters: Parameters, members: int, threshold: int, bits: int, r
 def max_decryptions(parameters: Parameters, members: int, threshold: int, bits_per_result: int, dealers: int = 1) -> int:
     """Returns how many results of ``bits_per_result`` bits an epoch may open.
 
-    ``flooded``: the most with an advantage of at most ADVANTAGE_MAX. ``plain`` has no such number: for it, the most that tell
+    ``flooded``: the most with an advantage of at most ADVANTAGE_MAX. ``plain`` has no such number: for it, the most that reveal
     at most NATS_MAX about the noise, which is a stated budget and no proof. The known answer that joint dealers open among
-    themselves is taken off.
+    themselves is subtracted.
     """
     most = _results_max(parameters, members, threshold, bits_per_result, dealers)
     if dealers == 1:

@@ -1,7 +1,7 @@
-"""Packs and deals shares of the epoch's secret key. Each is sealed to one committee member, who alone keeps it.
+"""Packs and deals shares of the epoch's secret key. Each is sealed to one committee member, which alone keeps it.
 
-Beside the share it has a seed in common with each other member: from those, members derive shares of zero among themselves
-that need no message.
+Beside its share, a member has a seed in common with each other member. From those seeds, members derive shares of zero without
+sending a message.
 """
 
 import hashlib
@@ -101,8 +101,8 @@ def from_pieces(key: vectors.KeyName, member: int, members: int, threshold: int,
 
     Raises CiphertextInvalid unless all are pieces for this member, committee and epoch.
     """
-    opened = [KeyShare.from_secret(piece) for piece in pieces]
-    if {(one.key, one.member, one.members, one.threshold) for one in opened} != {
+    shares = [KeyShare.from_secret(piece) for piece in pieces]
+    if {(share.key, share.member, share.members, share.threshold) for share in shares} != {
         (unnamed(key.epoch), member, members, threshold)
     }:
         raise CiphertextInvalid("the dealers' pieces are not all of this member's share", hint="hold a new key ceremony")
@@ -111,9 +111,9 @@ def from_pieces(key: vectors.KeyName, member: int, members: int, threshold: int,
         member=member,
         members=members,
         threshold=threshold,
-        values=tuple(sum(terms) % FIELD for terms in zip(*(one.values for one in opened), strict=True)),
+        values=tuple(sum(terms) % FIELD for terms in zip(*(share.values for share in shares), strict=True)),
         pairwise={
-            other: hashlib.sha256(b"veil/joint-pair/1" + b"".join(one.pairwise[other] for one in opened)).digest()
+            other: hashlib.sha256(b"veil/joint-pair/1" + b"".join(share.pairwise[other] for share in shares)).digest()
             for other in _others(member, members)
         },
     )

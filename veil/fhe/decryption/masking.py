@@ -24,8 +24,8 @@ _CARRY_BYTES = 8
 def floods(seed: bytes, rows: Sequence[bytes], subset: Subset, revision: Revision = 1) -> list[int]:
     """Returns flood and carry for each row (its digest), for the member that has ``seed``."""
     bound, dropped_bits = uniform_bound(len(subset)), 8 * _CARRY_BYTES - carry_bits(len(subset), revision)
-    common = hashlib.shake_256(b"veil/flood/2" + seed + _named(subset))
-    drawn = []
+    common = hashlib.shake_256(b"veil/flood/2" + seed + _subset_bytes(subset))
+    values = []
     for row in rows:
         hasher = common.copy()
         hasher.update(row)
@@ -33,18 +33,19 @@ def floods(seed: bytes, rows: Sequence[bytes], subset: Subset, revision: Revisio
         carry = int.from_bytes(stream[-_CARRY_BYTES:], "little") >> dropped_bits
         draws = (stream[start : start + _DRAW_BYTES] for start in range(0, UNIFORMS * _DRAW_BYTES, _DRAW_BYTES))
         flood = sum(int.from_bytes(draw, "little") % (2 * bound + 1) - bound for draw in draws)
-        drawn.append(flood + (carry << 64))
-    return drawn
+        values.append(flood + (carry << 64))
+    return values
 
 
 def zero_shares(pairwise: Mapping[int, bytes], result: bytes, member: int, subset: Subset, count: int) -> list[int]:
-    """Returns ``member``'s share of zero among ``subset`` for each of ``count`` rows of the result that has the digest
-    ``result``."""
+    """Returns ``member``'s share of zero among ``subset``, for each of ``count`` rows. ``result`` is the result's digest."""
     totals = [0] * count
     for other in subset:
         if other == member:
             continue
-        stream = hashlib.shake_256(b"veil/zero-share/1" + pairwise[other] + _named(subset) + result).digest(count * VALUE_BYTES)
+        stream = hashlib.shake_256(b"veil/zero-share/1" + pairwise[other] + _subset_bytes(subset) + result).digest(
+            count * VALUE_BYTES
+        )
         sign = 1 if member < other else -1
         for place in range(count):
             word = int.from_bytes(stream[place * VALUE_BYTES : (place + 1) * VALUE_BYTES], "little")
@@ -52,5 +53,5 @@ def zero_shares(pairwise: Mapping[int, bytes], result: bytes, member: int, subse
     return [total % FIELD for total in totals]
 
 
-def _named(subset: Subset) -> bytes:
+def _subset_bytes(subset: Subset) -> bytes:
     return bytes([len(subset), *subset])

@@ -52,21 +52,21 @@ def unpack_rows(data: bytes, quorum: Subset, threshold: int, member: int, count:
 
 def unpack(data: bytes, result: bytes, quorum: Subset, threshold: int, member: int, count: int) -> dict[Subset, list[int]]:
     """Returns the field elements by subset. Raises PartialInvalid unless they are ``member``'s for that result and quorum."""
-    mine = subsets(quorum, threshold, member)
-    if len(data) != _HEADER.size + len(mine) * count * VALUE_BYTES:
+    own_subsets = subsets(quorum, threshold, member)
+    if len(data) != _HEADER.size + len(own_subsets) * count * VALUE_BYTES:
         raise PartialInvalid(
             f"member {member} sent partials of {len(data)} bytes", member=member, hint="ask it again, or use another quorum"
         )
     body = data[_HEADER.size :]
     values = [int.from_bytes(body[start : start + VALUE_BYTES], "big") for start in range(0, len(body), VALUE_BYTES)]
-    expected = (_MAGIC, _VERSION, member, threshold, len(mine), count, _context(result, quorum))
+    expected = (_MAGIC, _VERSION, member, threshold, len(own_subsets), count, _context(result, quorum))
     if _HEADER.unpack_from(data) != expected or max(values, default=FIELD) >= FIELD:
         raise PartialInvalid(
             f"member {member} sent partials of another result or quorum",
             member=member,
             hint="compare evaluations, then ask it again",
         )
-    return {subset: values[place * count : (place + 1) * count] for place, subset in enumerate(mine)}
+    return {subset: values[place * count : (place + 1) * count] for place, subset in enumerate(own_subsets)}
 
 
 def _context(result: bytes, quorum: Subset) -> bytes:

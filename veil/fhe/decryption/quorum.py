@@ -20,8 +20,10 @@ QUORUM_EXTRA_MAX = 2
 
 
 def check_quorum(quorum: Sequence[int], threshold: int) -> Subset:
-    """Returns the quorum in canonical order. Raises CiphertextInvalid unless it is threshold to threshold + 2 distinct valid
-    indices."""
+    """Returns the quorum in canonical order.
+
+    Raises CiphertextInvalid unless it has threshold to threshold + 2 distinct, valid indices.
+    """
     ordered = tuple(sorted(set(quorum)))
     sound = len(ordered) == len(quorum) and all(1 <= member <= MEMBERS_MAX for member in ordered)
     if not sound or not threshold <= len(ordered) <= threshold + QUORUM_EXTRA_MAX:
@@ -33,45 +35,45 @@ def check_quorum(quorum: Sequence[int], threshold: int) -> Subset:
 
 
 def subsets(quorum: Subset, threshold: int, member: int | None = None) -> list[Subset]:
-    """Returns the subsets that open, in lexicographic order; of those only ``member``'s where one is given."""
-    found = itertools.combinations(quorum, threshold)
-    return [subset for subset in found if member is None or member in subset]
+    """Returns the subsets that open, in lexicographic order; only those with ``member``, if that is given."""
+    all_subsets = itertools.combinations(quorum, threshold)
+    return [subset for subset in all_subsets if member is None or member in subset]
 
 
 def answered(quorum: Subset, partials: Collection[int], threshold: int) -> Subset:
     """Returns the members of the quorum that have answered. Raises FheUnavailable when they cannot open anything."""
-    given = tuple(member for member in quorum if member in partials)
-    if len(given) < threshold:
+    responders = tuple(member for member in quorum if member in partials)
+    if len(responders) < threshold:
         missing = [member for member in quorum if member not in partials]
         raise FheUnavailable(f"no partial of members {missing}", hint="ask them again, or choose another quorum")
-    return given
+    return responders
 
 
 def verdict(openings: Mapping[Subset, Sequence[int] | None], quorum: Subset, threshold: int) -> Opened:
-    """Returns what all openings say; None stands for one that is no bits. Raises DecryptionDisputed when they name no truth."""
+    """Returns the bits on which the openings agree; an opening that gave no bits is None. Raises DecryptionDisputed."""
     distinct = {None if bits is None else tuple(bits) for bits in openings.values()}
     if len(distinct) == 1 and None not in distinct:
         (bits,) = distinct
         return Opened(bits=list(bits or ()), checked=len(quorum) > threshold, liars=())
     if len(quorum) < threshold + QUORUM_EXTRA_MAX:
-        raise _disputed(quorum, threshold)
-    suspects = [(member, _without(openings, member)) for member in quorum]
-    named = [(member, bits) for member, bits in suspects if bits is not None]
-    if len({bits for _, bits in named}) != 1:
-        raise _disputed(quorum, threshold)
-    liars = (named[0][0],) if len(named) == 1 else ()
-    return Opened(bits=list(named[0][1]), checked=True, liars=liars)
+        raise _dispute_error(quorum, threshold)
+    suspects = [(member, _agreed_without(openings, member)) for member in quorum]
+    consistent = [(member, bits) for member, bits in suspects if bits is not None]
+    if len({bits for _, bits in consistent}) != 1:
+        raise _dispute_error(quorum, threshold)
+    liars = (consistent[0][0],) if len(consistent) == 1 else ()
+    return Opened(bits=list(consistent[0][1]), checked=True, liars=liars)
 
 
-def _without(openings: Mapping[Subset, Sequence[int] | None], member: int) -> tuple[int, ...] | None:
+def _agreed_without(openings: Mapping[Subset, Sequence[int] | None], member: int) -> tuple[int, ...] | None:
     """Returns the bits on which all openings without ``member`` agree, if they do."""
     others = {None if bits is None else tuple(bits) for subset, bits in openings.items() if member not in subset}
     return next(iter(others)) if len(others) == 1 else None
 
 
-def _disputed(quorum: Subset, threshold: int) -> DecryptionDisputed:
-    larger = len(quorum) < threshold + QUORUM_EXTRA_MAX
+def _dispute_error(quorum: Subset, threshold: int) -> DecryptionDisputed:
+    can_ask_more = len(quorum) < threshold + QUORUM_EXTRA_MAX
     return DecryptionDisputed(
         f"the partial decryptions of members {list(quorum)} contradict each other",
-        hint="one of them is wrong: ask one more member" if larger else "more than one of them is wrong: decide again",
+        hint="one of them is wrong: ask one more member" if can_ask_more else "more than one of them is wrong: decide again",
     )

@@ -19,7 +19,7 @@ VALUE_BYTES = 16
 MEMBERS_MAX = 64
 
 BIT = 1 << 62
-"""This stands for 1 in an output: below it and the padding bit above is room for noise."""
+"""This stands for 1 in an output. Below it is room for noise, and above it the padding bit."""
 
 HALF_WINDOW = BIT // 2
 """A phase that is further than this from a message decrypts to another."""
@@ -81,14 +81,15 @@ def weight(member: int, subset: Sequence[int]) -> int:
 
 
 def open_bits(rows: npt.NDArray[np.uint64], parts: Iterable[Sequence[int]]) -> list[int] | None:
-    """Returns the bits of ``rows`` from one subset's partials, each a field element a row; None when they are no bits."""
+    """Returns the bits of ``rows`` from one subset's partials (a field element for each row); None if they are no bits."""
     return open_folded([[-body for body in rows[:, -1].tolist()], *parts])
 
 
 def open_folded(parts: Iterable[Sequence[int]]) -> list[int] | None:
     """Returns the bits from one subset's partials that have the rows' bodies folded in; None when they are no bits.
 
-    The weights of a subset add up to 1. So where each member takes ``weight * body`` off its part, the sum lacks the body once.
+    The weights of a subset add up to 1. So if each member subtracts ``weight * body`` from its part, the body is subtracted once
+    from the sum.
     """
     bits = []
     for terms in zip(*parts, strict=True):

@@ -1,4 +1,7 @@
-"""An opening is what a ciphertext was made of. A party that knows it, all of it small, knows what the ciphertext holds."""
+"""Defines an *opening*: the factors, errors and table that a ciphertext was made of.
+
+A party that knows an opening whose values are all small knows what the ciphertext holds.
+"""
 
 from dataclasses import dataclass
 
@@ -30,13 +33,13 @@ class PadOpenings:
         """Returns the ciphertexts (n, mask and body, N)."""
         low = ((self.r + (1 << (_R_DIGIT_BITS - 1))) & ((1 << _R_DIGIT_BITS) - 1)) - (1 << (_R_DIGIT_BITS - 1))
         high = (self.r - low) >> _R_DIGIT_BITS
-        made = self.errors.view(np.uint64).copy()
-        made[:, 1] += vectors.encode(self.tables.astype(np.uint8))
-        for row, ciphertext in enumerate(made):  # one at a time: transforms of all at once take 150 MB, and longer
+        ciphertexts = self.errors.view(np.uint64).copy()
+        ciphertexts[:, 1] += vectors.encode(self.tables.astype(np.uint8))
+        for row, ciphertext in enumerate(ciphertexts):  # one at a time: transforms of all at once take 150 MB, and longer
             ciphertext += key.multiples(low[row])
             if high[row].any():
                 ciphertext += key.multiples(high[row]) << np.uint64(_R_DIGIT_BITS)
-        return made
+        return ciphertexts
 
 
 def drawn(key: PublicKey, seeds: tuple[bytes, ...]) -> PadOpenings:

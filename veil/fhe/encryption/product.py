@@ -7,8 +7,8 @@ selected slots as its constant coefficient, and the sum of those k further as it
 A ciphertext's phase is B - A s modulo 2^64. Taken over the integers it is its message and multiples of 2^64 besides, and so the
 product of two phases, times 32 / 2^64, has the phase of both messages' product (the scheme of Brakerski, Fan and Vercauteren).
 The multiples cost noise. They are smallest for a secret that is as often below 0 as above: so all is written in t = 2 s - u, u
-being the polynomial of ones. The product has a part that meets t^2; with the encrypted square, that becomes a ciphertext under s
-as any other.
+being the polynomial of ones. The product has a part that *meets* t^2 (is multiplied by it); with the encrypted square, that
+becomes a ciphertext under s as any other.
 
 Everything is integers modulo 2^64: any two machines get the same bits, from any ciphertexts.
 """
@@ -26,11 +26,13 @@ from veil.fhe.encryption.openings import PHASES
 from veil.fhe.encryption.publickey import SQUARE_SHIFTS, PublicKey
 
 NOISE_LOG2 = 50.7
-"""A selected sum has at most this standard deviation (log2), of 2^64: :func:`noise_deviation` says why; a value may be off by
-2^58."""
+"""A selected sum has at most this standard deviation (log2), on a torus of 2^64; a value may be off by 2^58.
+
+:func:`noise_deviation` derives it.
+"""
 
 UNUSUAL = 20.0
-"""The square of a key's strongest wave is at most this many times its mean: of keys that are drawn, one in e^20 has more."""
+"""The square of a key's strongest wave is at most this many times its mean. One random key in e^20 exceeds that."""
 
 _SENT = vectors.TELEMETRY_BITS
 _LOW = 17
@@ -62,16 +64,16 @@ class TableSelector:
     def select(self, tables: ring.Polynomial, shifts: Sequence[int] = (0,)) -> npt.NDArray[np.uint64]:
         """Returns sums of the slots that are ``shifts`` after the selected ones, from tables (n, mask and body, N).
 
-        LWE rows (shifts, n, N + 1), all from one product.
+        They are LWE rows (shifts, n, N + 1), all from one product.
         """
         words = _doubled(tables)
         digits = np.moveaxis(_digits(words, _LOW), -2, -3)  # (n, digits, mask and body, N)
-        crossed = np.uint64(0) - self._product(self._factors, digits[..., ::-1, :])  # what meets t
-        squared = self._product(self._mask, digits[..., :1, :])  # what meets t^2
+        crossed = np.uint64(0) - self._product(self._factors, digits[..., ::-1, :])  # the part that is multiplied by t
+        squared = self._product(self._mask, digits[..., :1, :])  # the part that is multiplied by t^2
         highest = (squared + np.uint64(1 << (SQUARE_SHIFTS[-1] - 1))).view(np.int64) >> SQUARE_SHIFTS[-1]
-        met = np.ascontiguousarray(_digits(highest, _SQUARE_DIGIT)[..., ::-1, :])
-        masks = ring.sum_of_products(self._square_masks, met) - (crossed << np.uint64(1))
-        constant, flat = words[:, 1].view(np.uint64), met.view(np.uint64).reshape(len(met), -1)
+        square_digits = np.ascontiguousarray(_digits(highest, _SQUARE_DIGIT)[..., ::-1, :])
+        masks = ring.sum_of_products(self._square_masks, square_digits) - (crossed << np.uint64(1))
+        constant, flat = words[:, 1].view(np.uint64), square_digits.view(np.uint64).reshape(len(square_digits), -1)
         ones = ring.times_ones(crossed)
         rows = []
         for shift in shifts:
@@ -103,8 +105,10 @@ def _digits(words: ring.Small, bits: int) -> ring.Small:
 
 
 def multiples_deviation() -> float:
-    """Returns the deviation of a phase over the integers, in units of 2^64: half of a uniform mask meets t, and a uniform body
-    stands alone."""
+    """Returns the deviation of a phase over the integers, in units of 2^64.
+
+    Half of a uniform mask meets t, and a uniform body stands alone.
+    """
     return math.sqrt(vectors.DIMENSION / 48 + 1 / 12)
 
 

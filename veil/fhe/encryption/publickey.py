@@ -4,7 +4,7 @@ The circuits' input key is a binary vector of 2048 bits: read as a ring element 
 b = a*s + e) is a public key. (a*r + e1, b*r + e2 + m) with fresh r, e1, e2 encrypts 2048 coefficients m at once
 (Joye, "TFHE Public-Key Encryption Revisited", 2024). The noise this adds is about 2^20 of 2^64.
 
-With it comes the key's square, encrypted: what a product of two ciphertexts needs to become one again
+The key comes with its encrypted square, which turns a product of two ciphertexts into an ordinary ciphertext again
 (:mod:`veil.fhe.encryption.product`).
 """
 
@@ -24,14 +24,17 @@ from veil.fhe.encryption import ring, vectors
 _HEADER = struct.Struct(">4sBxHQId32s")
 _MAGIC = b"VLPK"
 _VERSION = 2
-_ALONE = 1
+_VERSION_WITHOUT_SQUARE = 1
 """Keys without a square have this version: they belong to epochs in which no demand is a table."""
 
 SQUARE_SHIFTS = (48, 32)
-"""The square is there once for each digit of 16 bits that meets it, lifted to where that digit begins."""
+"""The square is stored once for each 16-bit digit that it is multiplied by, shifted to where that digit begins."""
 
-_ALONE_BYTES = _HEADER.size + 8 * vectors.DIMENSION
-_SIZES = {_ALONE: _ALONE_BYTES, _VERSION: _ALONE_BYTES + len(SQUARE_SHIFTS) * 8 * vectors.DIMENSION}
+_BYTES_WITHOUT_SQUARE = _HEADER.size + 8 * vectors.DIMENSION
+_SIZES = {
+    _VERSION_WITHOUT_SQUARE: _BYTES_WITHOUT_SQUARE,
+    _VERSION: _BYTES_WITHOUT_SQUARE + len(SQUARE_SHIFTS) * 8 * vectors.DIMENSION,
+}
 """A key of each version has this many bytes."""
 
 _DEVIATION_MAX = 2.0**-40
@@ -69,7 +72,7 @@ class PublicKey:
         return vectors.KeyName(self.epoch, hashlib.sha256(self.to_bytes()).digest()[:16])
 
     def to_bytes(self) -> bytes:
-        version = _ALONE if self.square is None else _VERSION
+        version = _VERSION_WITHOUT_SQUARE if self.square is None else _VERSION
         header = _HEADER.pack(_MAGIC, version, 0, self.epoch, vectors.DIMENSION, self.deviation, self.seed)
         square = b"" if self.square is None else self.square.astype("<u8").tobytes()
         return header + self.b.astype("<u8").tobytes() + square
@@ -92,8 +95,10 @@ class PublicKey:
         return key
 
     def encrypt(self, plaintexts: ring.Polynomial) -> ring.Polynomial:
-        """Returns fresh RLWE ciphertexts (..., 2, N), mask and body, of polynomials (..., N) of torus elements; about 1 ms
-        each."""
+        """Returns fresh RLWE ciphertexts (..., 2, N), mask and body, of polynomials (..., N) of torus elements.
+
+        Each takes about 1 ms.
+        """
         noise = ring.gaussian((*plaintexts.shape[:-1], 2, plaintexts.shape[-1]), self.deviation)
         noise[..., 1, :] += plaintexts
         return self.multiples(ring.ternary(plaintexts.shape)) + noise
@@ -105,8 +110,10 @@ class PublicKey:
 
     @property
     def noise_deviation(self) -> float:
-        """Returns the noise deviation of a fresh ciphertext, as a fraction of the torus: e*r + e2 - e1*s for ternary r, binary
-        s."""
+        """Returns the noise deviation of a fresh ciphertext, as a fraction of the torus.
+
+        The noise is e*r + e2 - e1*s, for ternary r and binary s.
+        """
         return self.deviation * math.sqrt(vectors.DIMENSION * 2 / 3 + 1 + vectors.DIMENSION / 2)
 
 
@@ -134,6 +141,6 @@ def split(content: bytes) -> list[bytes]:
     return keys
 
 
-def _masks(named: bytes, count: int) -> ring.Polynomial:
-    stream = hashlib.shake_256(named).digest(8 * count * vectors.DIMENSION)
+def _masks(label: bytes, count: int) -> ring.Polynomial:
+    stream = hashlib.shake_256(label).digest(8 * count * vectors.DIMENSION)
     return np.frombuffer(stream, dtype="<u8").astype(np.uint64).reshape(count, vectors.DIMENSION)

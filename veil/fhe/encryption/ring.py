@@ -43,11 +43,11 @@ def spectra(words: Polynomial, shifts: tuple[int, ...] = WORDS) -> Spectra:
 
 
 def sum_of_products(factors: Spectra, small: Small) -> Polynomial:
-    """Returns ``sum over i of polynomial[i] * small[..., i, :]`` mod X^N+1 and 2^64, for ``factors`` of shape (terms, limbs, N /
-    2).
+    """Returns ``sum over i of polynomial[i] * small[..., i, :]`` mod X^N+1 and 2^64.
 
-    Exact while terms * N * 2^(a limb's width) * max |small| is at most 2^44: the transforms' rounding stays far below 1/2 then,
-    for any coefficients (Higham, "Accuracy and Stability of Numerical Algorithms", chapter 24).
+    ``factors`` has the shape (terms, limbs, N / 2). The result is exact while terms * N * 2^(a limb's width) * max |small| is at
+    most 2^44: the transforms' rounding stays far below 1/2 then, for any coefficients (Higham, "Accuracy and Stability of
+    Numerical Algorithms", chapter 24).
     """
     spectrum = np.einsum("tlk,...tk->...lk", factors.values, transformed(small))
     wrapped = np.rint(_coefficients(spectrum)).astype(np.int64).view(np.uint64)
@@ -57,7 +57,7 @@ def sum_of_products(factors: Spectra, small: Small) -> Polynomial:
 
 
 def word_spectra(factors: Polynomial) -> Spectra:
-    """Prepares polynomials (terms, N) of whole words for :func:`word_products`: each once for every digit that meets it."""
+    """Prepares polynomials (terms, N) of whole words for :func:`word_products`: each once for every digit of the other factor."""
     return spectra((factors[:, None] << np.array(WORDS, dtype=np.uint64)[:, None]).reshape(-1, factors.shape[-1]))
 
 
@@ -79,10 +79,10 @@ def _twist(degree: int) -> npt.NDArray[np.complex128]:
 
 
 def transformed(numbers: npt.NDArray[np.int64] | Polynomial) -> npt.NDArray[np.complex128]:
-    """Returns values (..., N / 2) of real polynomials (..., N) at w, w^5, w^9, …: the other roots of X^N + 1 have their
-    conjugates.
+    """Returns the values (..., N / 2) of real polynomials (..., N) at w, w^5, w^9, ….
 
-    As w^(N/2) = -i at all of these, both halves of the coefficients fit into one transform of N / 2 points.
+    The other roots of X^N + 1 have their conjugates. As w^(N/2) = -i at all the chosen roots, both halves of the coefficients fit
+    into one transform of N / 2 points.
     """
     half = numbers.shape[-1] // 2
     folded = numbers[..., :half] - 1j * numbers[..., half:]
@@ -129,8 +129,10 @@ def times_ones(polynomial: Polynomial) -> Polynomial:
 
 
 def gaussian(shape: int | tuple[int, ...], deviation: float) -> Polynomial:
-    """Returns rounded centred Gaussians as two's complement; ``deviation`` as a fraction of the torus (standard deviation /
-    2^64)."""
+    """Returns rounded, centred Gaussians in two's complement.
+
+    ``deviation`` is a fraction of the torus (standard deviation / 2^64).
+    """
     count = int(np.prod(shape))
     half = (count + 1) // 2
     draws = np.frombuffer(os.urandom(16 * half), dtype=np.uint64) >> np.uint64(11)

@@ -11,7 +11,7 @@ and its constant coefficient is the sum of the table's selected slots (Chillotti
 its k-th that of the slots k further. A coefficient is one LWE ciphertext under the circuits' own
 input key: extracted, not computed.
 
-Everything is integers modulo 2^64, so all evaluators get the same bits, also from ciphertexts that nobody encrypted.
+Everything is integers modulo 2^64, so all evaluators get the same bits, also from ciphertexts that are arbitrary bytes.
 
 Only epochs without pads for demands use this. The two rows have 49,184 bytes, and leave a noise of 2^48. With
 ``"demands":"repeated"`` the winner encrypts the demand again and compares bytes; otherwise it has no check. The rows are
@@ -41,13 +41,17 @@ _LIMBS = (16, 28, 40, 52)
 """The limbs of rows begin at these bits, as the lowest 16 are not sent. Two products of 2048 terms, 12 and 20 bits, are 2^44."""
 
 NOISE_LOG2 = 48.0
-"""A selected sum has at most this standard deviation (log2), of 2^64: :func:`noise_deviation` says why; a value may be off by
-2^58."""
+"""A selected sum has at most this standard deviation (log2), on a torus of 2^64; a value may be off by 2^58.
+
+:func:`noise_deviation` derives it.
+"""
 
 
 def encrypt_table(key: PublicKey, table: Sequence[int] | npt.NDArray[np.uint8], seed: bytes = b"") -> bytes:
-    """Returns a telemetry vector of one value 0..15 for each slot: the same one again for the same ``seed``, which then opens
-    it, and without one a fresh one."""
+    """Returns a telemetry vector with one value 0..15 for each slot.
+
+    The same ``seed`` gives the same vector again, and so opens it. Without a seed the vector is fresh.
+    """
     if not seed:
         return vectors.pack_telemetry(key.name, key.encrypt(vectors.encode(table)))
     (ciphertext,) = repeatable.zeros(key, 1, hashlib.sha256(b"veil/table-seed/1" + key.name.key_id + seed).digest())
@@ -56,10 +60,10 @@ def encrypt_table(key: PublicKey, table: Sequence[int] | npt.NDArray[np.uint8], 
 
 
 def encrypt_demand(key: PublicKey, slots: tuple[int, ...], secret: bytes = b"") -> bytes:
-    """Returns a demand vector that selects ``slots``: the same one again for the same ``secret``, and without one a fresh one."""
+    """Returns a demand vector that selects ``slots``. The same ``secret`` gives the same vector; without one it is fresh."""
     assert 1 <= len(slots) <= SELECTED_MAX
-    named = key.name.key_id + (secret or os.urandom(32)) + b"".join(slot.to_bytes(2, "big") for slot in slots)
-    rows = repeatable.zeros(key, 2, hashlib.sha256(b"veil/demand-seed/1" + named).digest())
+    seed_input = key.name.key_id + (secret or os.urandom(32)) + b"".join(slot.to_bytes(2, "big") for slot in slots)
+    rows = repeatable.zeros(key, 2, hashlib.sha256(b"veil/demand-seed/1" + seed_input).digest())
     selector = ring.monomials(slots, vectors.DIMENSION).view(np.uint64) << np.uint64(_GADGET_LOG2)
     rows[0, 0] += selector
     rows[1, 1] += selector
@@ -67,13 +71,15 @@ def encrypt_demand(key: PublicKey, slots: tuple[int, ...], secret: bytes = b"") 
 
 
 def selecting(slots: tuple[int, ...]) -> Table:
-    """Returns the demand as a table, where it is one: the sum of X^-slot, modulo 32."""
+    """Returns the demand as a table, for epochs in which it is one: the sum of X^-slot, modulo 32."""
     return (ring.monomials(slots, vectors.DIMENSION) % PHASES).astype(np.uint8)
 
 
 def selector(key: PublicKey, demand: bytes) -> "Selector | TableSelector":
-    """Returns the selector of a demand vector in either form. Raises CiphertextInvalid as
-    :func:`veil.fhe.encryption.vectors.check_asked`."""
+    """Returns the selector of a demand vector in either form.
+
+    Raises CiphertextInvalid as :func:`veil.fhe.encryption.vectors.check_asked` does.
+    """
     if vectors.is_table(demand):
         return TableSelector(key, vectors.open_telemetry(demand, key.name))
     return Selector(vectors.open_demand(demand, key.name))
@@ -90,7 +96,7 @@ class Selector:
     def select(self, tables: ring.Polynomial, shifts: Sequence[int] = (0,)) -> npt.NDArray[np.uint64]:
         """Returns sums of the slots that are ``shifts`` after the selected ones, from tables (n, mask and body, N).
 
-        LWE rows (shifts, n, N + 1), all from one product.
+        They are LWE rows (shifts, n, N + 1), all from one product.
         """
         digits = _digits(tables)
         masks = ring.sum_of_products(self._masks, digits)
@@ -100,11 +106,11 @@ class Selector:
 
 
 def noise_deviation(key: PublicKey, slots: int = SELECTED_MAX) -> float:
-    """Bounds the noise deviation of a selected sum of ``slots`` slots, of 2^64.
+    """Bounds the noise deviation of a selected sum of ``slots`` slots, on a torus of 2^64.
 
-    What a digit leaves of A meets s, and what it leaves of B stands alone, both once a slot; half of the ones of s meet the same
-    in two slots that are close together, so that each two add the variance of one. Each row's own noise, and what the wire
-    rounds off it, meets digits of 2 N coefficients.
+    What a digit leaves of A is multiplied by s, and what it leaves of B stands alone, both once for each slot. In two slots that
+    are close together, half of the ones of s multiply the same values, so each pair of slots adds the variance of one. Each row's
+    own noise, and what the wire rounds off it, is multiplied by the digits of 2 N coefficients.
     """
     degree = vectors.DIMENSION
     met = degree / 2 + 1

@@ -2,8 +2,9 @@
 
 Each is a header and ring elements or LWE rows, of constant size. Telemetry is one RLWE ciphertext, a table of 2048 slots; a
 demand is the two rows of an RGSW ciphertext (:mod:`veil.fhe.encryption.selection`). Both travel with the highest bits of each
-coefficient only: what is rounded off is noise. A result has one LWE row for each bit, in the evaluator's order. Checks here are
-of form, and every form has one spelling: any content of a well-formed vector is safe to evaluate, because the circuits sanitise.
+coefficient only: what is rounded off is noise. A result has one LWE row for each bit, in the evaluator's order. This module
+checks only the form, and every form has one encoding: any content of a well-formed vector is safe to evaluate, because the
+circuits sanitise.
 
 The header has 32 bytes: layout, kind, epoch and the public key's digest. A table has 32 bits of each coefficient, 16,416 bytes in
 all. A result has 64 bits of each, 16,392 bytes a row.
@@ -107,7 +108,7 @@ def check_candidates(telemetry: Sequence[bytes | None], candidates: int) -> None
 
 
 def trivial(numbers: list[int]) -> npt.NDArray[np.uint64]:
-    """Returns LWE rows that hold public numbers: mask 0. The same on every machine, so that padded evaluations agree."""
+    """Returns LWE rows that hold public numbers: mask 0. They are the same on every machine, so that padded evaluations agree."""
     rows = np.zeros((len(numbers), DIMENSION + 1), dtype=np.uint64)
     rows[:, -1] = encode(numbers)
     return rows
@@ -145,7 +146,7 @@ def _open(data: bytes, bits: int, shape: tuple[int, ...]) -> ring.Polynomial:
 
 
 def highest(words: ring.Polynomial, bits: int) -> bytes:
-    """Returns the highest ``bits`` of each word, a multiple of 8; little-endian."""
+    """Returns the highest ``bits`` of each word, little-endian. ``bits`` is a multiple of 8."""
     octets = np.ascontiguousarray(words, dtype="<u8").view(np.uint8).reshape(-1, _WORD_BYTES)
     return octets[:, -bits // 8 :].tobytes()
 

@@ -1,7 +1,8 @@
 """Halves the variance that rounding adds to a look-up's input, in epochs of revision 2.
 
-A look-up rounds the mask of its input twice: for the key switch, and to the powers of X. Each rounding error meets one bit of a
-secret, which is 1/2 on average. So half the sum of the errors is a part of the noise that anyone can compute, and is taken off.
+A look-up rounds the mask of its input twice: for the key switch, and to the powers of X. Each rounding error is multiplied by one
+bit of a secret, which is 1/2 on average. So half the sum of the errors is a part of the noise that anyone can compute, and is
+subtracted.
 """
 
 import numpy as np

@@ -73,7 +73,7 @@ def _library() -> ctypes.CDLL:
 
 
 def _scratch(function: str, *arguments: native.Argument) -> Rows:
-    """Returns as much working memory as ``function`` says."""
-    asked = np.zeros(2, dtype=np.uint64)
-    call(function, asked[:1], asked[1:], *arguments)
-    return native.aligned(*asked.tolist())
+    """Returns as much working memory as ``function`` asks for."""
+    size_and_alignment = np.zeros(2, dtype=np.uint64)
+    call(function, size_and_alignment[:1], size_and_alignment[1:], *arguments)
+    return native.aligned(*size_and_alignment.tolist())

@@ -1,9 +1,9 @@
 """Sandboxes the evaluator: it loses its user's rights, and access to files, the network and other processes.
 
 It reads keys and ciphertexts of strangers with native code. So it confines itself once it has imported its modules and opened its
-files, and before it reads its first frame. The wall is a filter of system calls, which needs no privileges and so stands in a
-pod too: the process can use the descriptors that it has, gets no other, and can make no memory executable. Behind it are an empty
-network namespace where the machine allows one, and the user NOBODY where the node is root.
+files, and before it reads its first frame. The main barrier is a filter of system calls, which needs no privileges and so works
+in a pod too: the process can use the descriptors that it has, gets no other, and can make no memory executable. Behind it are an
+empty network namespace where the machine allows one, and the user NOBODY where the node is root.
 
 Sources: seccomp(2), capabilities(7), namespaces(7).
 
@@ -99,7 +99,7 @@ def _rules(machine: str) -> list[tuple[int, int, int, int]]:
         *(rule for name in ALLOWED for rule in ((_IF_EQUAL, 0, 1, number_of[name]), allow)),
         *((_IF_EQUAL, 1, 0, number_of["mmap"]), (_IF_EQUAL, 0, 4, number_of["mprotect"])),
         *((_LOAD, 0, 0, _THIRD), (_IF_SET, 0, 1, mmap.PROT_EXEC), refuse, allow),
-        # The flags of clone3 are out of sight. libc then takes clone.
+        # The filter cannot see the flags of clone3. After ENOSYS, libc falls back to clone.
         *((_IF_EQUAL, 0, 1, number_of["clone3"]), (_RETURN, 0, 0, _FAIL | errno.ENOSYS)),
         *((_IF_EQUAL, 0, 4, number_of["clone"]), (_LOAD, 0, 0, _FIRST), (_IF_SET, 0, 1, _THREAD), allow, refuse),
         *((_IF_EQUAL, 0, 3, number_of["fcntl"]), (_LOAD, 0, 0, _SECOND), (_IF_EQUAL, 0, 1, fcntl.F_DUPFD_CLOEXEC), allow),

@@ -16,7 +16,7 @@ class Engine(Protocol):
     """Does the two steps of a look-up, on the calling thread. All engines give the same bytes."""
 
     def to_fourier(self, sizes: LookUpSizes, rows: Rows, into: Rows, *, bits: int) -> None:
-        """Transforms the part of a bootstrapping key that encrypts so many ``bits``, into a form that only this engine reads."""
+        """Transforms the part of a bootstrapping key that encrypts ``bits`` bits, into a form that only this engine reads."""
 
     def switch(self, sizes: LookUpSizes, key: Rows, rows: Rows) -> Rows:
         """Returns the same ciphertexts under the smaller secret of a look-up."""
@@ -30,25 +30,27 @@ class Engines:
     """Holds the engines of a process."""
 
     reference: Engine
-    """Its results count: Concrete, where that exists."""
+    """This engine's results count. It is Concrete, where that exists."""
     fast: Engine | None = None
-    """It works in the reference's place for as long as samples agree."""
+    """This engine works in the reference's place for as long as samples agree."""
     description: str
-    """Says in a clause who evaluates."""
+    """Says which engine evaluates, as a clause for messages."""
 
 
 def load_engines(choice: EngineChoice = "kernel") -> Engines:
     """Loads the libraries. Raises FheUnavailable, and OSError for one that is damaged."""
     installed.check()
     if choice != "kernel":
-        how = "" if choice == "concrete" else ", with the sines of this machine's C library"
-        return Engines(reference=ConcreteEngine(shipped_roots=choice == "concrete"), description=f"Concrete evaluates{how}")
+        sines_note = "" if choice == "concrete" else ", with the sines of this machine's C library"
+        return Engines(
+            reference=ConcreteEngine(shipped_roots=choice == "concrete"), description=f"Concrete evaluates{sines_note}"
+        )
     instructions = build.fastest_compiled()
     if instructions is None:
         return Engines(
             reference=ConcreteEngine(), description=f"Concrete evaluates; `{installed.INSTALL}` adds the faster kernel"
         )
-    kernel, works = KernelEngine(build.library_path(instructions)), f"the kernel for {instructions.name} evaluates"
+    kernel, kernel_clause = KernelEngine(build.library_path(instructions)), f"the kernel for {instructions.name} evaluates"
     if not installed.concrete_exists():
-        return Engines(reference=kernel, description=works)
-    return Engines(reference=ConcreteEngine(), fast=kernel, description=f"{works}, and Concrete checks it")
+        return Engines(reference=kernel, description=kernel_clause)
+    return Engines(reference=ConcreteEngine(), fast=kernel, description=f"{kernel_clause}, and Concrete checks it")

@@ -1,4 +1,4 @@
-"""The parent starts, asks and ends one ``veil-evald`` process here. Knows nothing of retries."""
+"""Starts, asks and ends one ``veil-evald`` child process, from the parent's side. It does not retry."""
 
 import asyncio
 import contextlib
@@ -26,12 +26,12 @@ from veil.types import Digest
 log = logging.getLogger(__name__)
 
 WRITE_BYTES = 1 << 20
-"""The parent writes this much at once: what the pipe does not take is copied until it does."""
+"""The parent writes this much at once, because what the pipe does not accept yet has to be copied into a buffer."""
 
 Parts = Sequence[bytes | Sequence[bytes]]
 
 STDERR_LINES = 20
-"""The parent keeps this many of the lines that the child prints, for the message of its death."""
+"""The parent keeps this many of the lines that the child prints, for the error message if it dies."""
 
 
 class EvalChild:
@@ -43,9 +43,9 @@ class EvalChild:
         self._reader = asyncio.create_task(self._read_stderr(), name="evald-stderr")
         self.known_answer = b""
         self.engine = ""
-        """Says in a clause who evaluates in the child."""
+        """Says which engine evaluates in the child, as a clause for messages."""
         self.unconfined: list[str] = []
-        """Says what this machine leaves the child that it should not have."""
+        """Lists the rights that the child keeps because this machine does not allow it to drop them."""
         self.rss_bytes = 0
 
     @classmethod
@@ -104,8 +104,11 @@ class EvalChild:
     async def evaluate(
         self, circuit: str, demand: bytes, telemetry: Sequence[bytes | None], deadline_s: float, *, for_audit: bool = False
     ) -> Evaluation:
-        """Evaluates once. Raises CiphertextInvalid for malformed inputs, and the child lives on; after FheUnavailable or
-        DeadlineExceeded it is dead."""
+        """Evaluates once.
+
+        Raises CiphertextInvalid for malformed inputs, and the child lives on. After FheUnavailable or DeadlineExceeded it is
+        dead.
+        """
         question = EvaldRequest(circuit=circuit, present=[vector is not None for vector in telemetry], for_audit=for_audit)
         vectors = [vector for vector in telemetry if vector is not None]
         try:
@@ -119,7 +122,7 @@ class EvalChild:
         return Evaluation(result=result, digest=Digest(hashlib.sha256(result).digest()), wall_s=head.wall_s)
 
     async def change_keys(self, change: Literal["wake", "rest"], deadline_s: float) -> None:
-        """Has the child read its keys, or give their memory back. After FheUnavailable or DeadlineExceeded it is dead."""
+        """Makes the child read its keys, or give their memory back. After FheUnavailable or DeadlineExceeded it is dead."""
         try:
             head, _ = await self._ask([msgspec.json.encode(EvaldRequest(keys=change))], deadline_s)
         except BaseException:

@@ -47,7 +47,7 @@ class EvaldSettings(msgspec.Struct, forbid_unknown_fields=True, kw_only=True):
 
 
 class EvaldRequest(msgspec.Struct, forbid_unknown_fields=True):
-    """This is the head of a request."""
+    """Holds the first part of a request's frame."""
 
     circuit: str = ""
     present: list[bool] = []
@@ -57,16 +57,16 @@ class EvaldRequest(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class EvaldAnswer(msgspec.Struct, omit_defaults=True):
-    """This is the head of a response."""
+    """Holds the first part of a response's frame."""
 
     wall_s: float = 0.0
     rss_bytes: int = 0
     engine: str = ""
-    """Says in a clause who evaluates now."""
+    """Says which engine evaluates now, as a clause for messages."""
     error: str = ""
     hint: str = ""
     unconfined: list[str] = []
-    """Says in the first answer what this machine leaves the evaluator that it should not have."""
+    """In the first answer, this lists the rights that the evaluator keeps because the machine does not allow it to drop them."""
 
 
 def main() -> int:
@@ -91,7 +91,7 @@ def main() -> int:
         demand, *telemetry = frames.unpack(material.known_input)
         del setup, material  # before the first evaluation unpacks the keys: else they would be here several times
         result, wall_s = evaluations.evaluate(first, demand, telemetry)
-        if child.rss_bytes() > settings.memory_limit_bytes:  # a start can be over before the watch looks
+        if child.rss_bytes() > settings.memory_limit_bytes:  # a start can be over before the memory watch checks
             return child.EXIT_MEMORY
         memory.collect_rarely()
         memory.give_back(smaps)
@@ -116,7 +116,7 @@ def main() -> int:
 
 
 def _prepare(settings: EvaldSettings) -> Callable[[EpochMaterial], "EpochCircuits"]:
-    """Opens every file that evaluations need, and returns what makes them of an epoch. Raises FheUnavailable."""
+    """Opens every file that evaluations need. Returns the function that makes an epoch's circuits. Raises FheUnavailable."""
     import numpy.fft  # noqa: F401 (numpy would import it at its first use)
 
     from veil.fhe import values  # the parent imports this module, and needs none of these

@@ -30,7 +30,7 @@ KEYS_MAX = 6
 """An evaluator expands at most this many keys: for each kind of look-up one to switch, and one for each engine to bootstrap."""
 
 SAMPLE_ROWS = 256
-"""Concrete repeats one row in so many, which adds about a hundredth to the time."""
+"""Concrete repeats one row in this many, which adds about a hundredth to the time."""
 
 TAKEN_OVER = "Concrete evaluates, because the kernel has differed from it"
 
@@ -50,7 +50,7 @@ class EvaluationKeys:
     ) -> None:
         """With no ``threads`` there is one for each core. Raises CiphertextInvalid for keys that this release does not state."""
         bootstrap, switch = seeded_keys(serialized)
-        self._seeded = list(zip(_stated(parameters, bootstrap, switch), switch, bootstrap, strict=True))
+        self._seeded = list(zip(_stated_sizes(parameters, bootstrap, switch), switch, bootstrap, strict=True))
         self._engines = engines
         self._centres = revision >= 2
         self._files = iter(files)
@@ -59,12 +59,12 @@ class EvaluationKeys:
         self._fast: EngineLookUps | None = None
         self._unchecked_kinds = {False, True}
         self.description = engines.description
-        """Says in a clause who evaluates now."""
+        """Says which engine evaluates now, as a clause for messages."""
 
     def reference(self) -> LookUps:
         """Returns the look-ups that define the result. The first call expands the keys, and raises CiphertextInvalid."""
         if self._reference is None:
-            switch_keys = [self._kept(expansion.keyswitch_key(sizes, switch.payload)) for sizes, switch, _ in self._seeded]
+            switch_keys = [self._store(expansion.keyswitch_key(sizes, switch.payload)) for sizes, switch, _ in self._seeded]
             self._reference = self._expand_for(self._engines.reference, switch_keys)
             self._fast = self._expand_for(self._engines.fast, switch_keys) if self._engines.fast else None
             self._seeded = []
@@ -106,21 +106,21 @@ class EvaluationKeys:
 
     def _expand_for(self, engine: Engine, switch_keys: list[ExpandedKey]) -> EngineLookUps:
         pairs = [
-            KeyPair(sizes, switch, self._kept(expansion.fourier_key(sizes, bootstrap.payload, engine)))
+            KeyPair(sizes, switch, self._store(expansion.fourier_key(sizes, bootstrap.payload, engine)))
             for (sizes, _, bootstrap), switch in zip(self._seeded, switch_keys, strict=True)
         ]
         return EngineLookUps(engine, pairs, threads=self._threads, centres=self._centres)
 
-    def _kept(self, key: Rows) -> ExpandedKey:
+    def _store(self, key: Rows) -> ExpandedKey:
         return ExpandedKey(key, next(self._files, None))
 
 
-def _stated(parameters: Parameters, bootstrap: list[SeededKey], switch: list[SeededKey]) -> tuple[LookUpSizes, ...]:
+def _stated_sizes(parameters: Parameters, bootstrap: list[SeededKey], switch: list[SeededKey]) -> tuple[LookUpSizes, ...]:
     """Returns the sizes of the security level whose dimensions the keys have. Nothing else of their description is read."""
-    found = [key.params["inputLweDimension"] for key in bootstrap], [key.params["outputLweDimension"] for key in switch]
+    dimensions = [key.params["inputLweDimension"] for key in bootstrap], [key.params["outputLweDimension"] for key in switch]
     for security in keyset.DIMENSIONS:
         stated = keyset.look_ups(parameters, security)
-        if found == ([sizes.dimension for sizes in stated],) * 2:
+        if dimensions == ([sizes.dimension for sizes in stated],) * 2:
             return stated
     raise CiphertextInvalid(
         f"the evaluation keys are not those of the parameter set {parameters!r}", hint="update Veil, or hold a new key ceremony"

@@ -4,8 +4,8 @@ A child is used once it has given the epoch's known answer, and is started again
 time; each has a deadline, after which the child is ended, because native code cannot be interrupted. An evaluation whose
 child died is tried once more in a new one, and not again: inputs that kill children must not do so for ever.
 
-A child that nobody has needed for REST_AFTER_S rests: it gives back the memory of its expanded keys, which is most of what it
-has (:mod:`veil.fhe.evaluation.key_file`).
+A child that was not needed for REST_AFTER_S rests: it gives back the memory of its expanded keys, which is most of what it has
+(:mod:`veil.fhe.evaluation.key_file`).
 """
 
 import asyncio
@@ -39,7 +39,7 @@ START_DEADLINE_S = 60.0
 EVALUATE_DEADLINE_S = 30.0
 
 REST_AFTER_S = 10.0
-"""Longer than the pauses between the rounds of a rollout."""
+"""How long an idle child waits before it rests. That is longer than the pauses between the rounds of a rollout."""
 
 MEMORY_LIMIT_BYTES = 1400 << 20
 """The child may use this much memory. With ``flooded`` it needs about 500 MiB."""
@@ -70,12 +70,15 @@ class ChildEvaluator:
         threads: int | None = None,
         engine: EngineChoice = "kernel",
     ) -> None:
-        """``read_again`` gives the material for each child; without it the material is kept here, tens of megabytes that only a
-        new child needs. The child keeps its expanded keys in ``keys_directory``, or in memory without one. ``threads`` of
-        the child, None for one a core. Where several evaluators share a machine, fewer are faster. ``engine`` is tried first.
+        """Stores the settings; :meth:`start` starts the child.
+
+        ``read_again`` gives the material for each child. Without it the material is kept here: tens of megabytes that only a new
+        child needs. The child keeps its expanded keys in ``keys_directory``, or in memory without one. ``threads`` is the child's
+        number of threads, None for one on each core; where several evaluators share a machine, fewer are faster. ``engine`` is
+        tried first.
         """
         self.epoch = Epoch(material.epoch)
-        self._read = read_again or _keeping(material)
+        self._read = read_again or _reader_of(material)
         self._known_answers = material.classes
         self._key = PublicKey.from_bytes(material.public_key).name
         self._candidates = {circuit.name: circuit.candidates for circuit in material.circuits}
@@ -91,7 +94,7 @@ class ChildEvaluator:
         self._turn = asyncio.Lock()
         self._waiting = TaskSet(on_error=lambda _: None)  # a caller gets the error, unless it is gone
         self._rest: asyncio.TimerHandle | None = None
-        """Is set from when the child is needed until it is told to rest."""
+        """This timer is set from when the child is needed until it is told to rest."""
 
     @property
     def child_pid(self) -> int | None:
@@ -105,12 +108,12 @@ class ChildEvaluator:
 
     @property
     def engine(self) -> str:
-        """Says in a clause who evaluates in the child."""
+        """Says which engine evaluates in the child, as a clause for messages."""
         return self._child.engine if self._child is not None else ""
 
     @property
     def unconfined(self) -> list[str]:
-        """Says what this machine leaves the child that it should not have (:mod:`veil.fhe.evaluation.confinement`)."""
+        """Lists the rights that the child could not drop on this machine (:mod:`veil.fhe.evaluation.confinement`)."""
         return self._child.unconfined if self._child is not None else []
 
     async def start(self) -> None:
@@ -120,7 +123,7 @@ class ChildEvaluator:
         self._stay_awake()
 
     def wake(self) -> None:
-        """Has a resting child read its keys, in the background."""
+        """Makes a resting child read its keys, in the background."""
         if self._closed or self.child_pid is None:
             return
         if self._rest is None:
@@ -152,7 +155,7 @@ class ChildEvaluator:
         return await asyncio.shield(self._waiting.start(self._in_turn(circuit, demand, telemetry, for_audit=for_audit)))
 
     def _stay_awake(self) -> None:
-        """Has the child rest REST_AFTER_S from now, and no earlier."""
+        """Restarts the timer that lets the child rest after REST_AFTER_S."""
         if self._rest is not None:
             self._rest.cancel()
         self._rest = None if self._closed else asyncio.get_running_loop().call_later(REST_AFTER_S, self._let_rest)
@@ -162,7 +165,7 @@ class ChildEvaluator:
         self._waiting.start(self._change_keys())
 
     async def _change_keys(self) -> None:
-        """Has the child wake or rest, whichever is wanted when the turn comes. A dead child is left dead."""
+        """Wakes the child or lets it rest, whichever is wanted once the lock is held. A dead child is left dead."""
         async with self._turn:
             if self._child is None or not self._child.alive:
                 return
@@ -194,7 +197,7 @@ class ChildEvaluator:
                 vectors.check_telemetry(vector, self._key)
 
     async def _ready(self) -> EvalChild:
-        """Returns a living child that has given the known answer, started if need be. Called in turn only."""
+        """Returns a living child that has given the known answer, and starts one if needed. The caller holds ``_turn``."""
         if self._closed:
             raise FheUnavailable("the evaluator is closed", hint="start it first")
         if self._child is not None and self._child.alive:
@@ -253,7 +256,7 @@ def _engines_from(first: EngineChoice) -> tuple[EngineChoice, ...]:
     return choices[choices.index(first) :] if installed.concrete_exists() else (first,)
 
 
-def _keeping(material: EpochMaterial) -> ReadAgain:
+def _reader_of(material: EpochMaterial) -> ReadAgain:
     async def read() -> EpochMaterial:
         return material
 

@@ -21,8 +21,8 @@ def keyswitch_key(sizes: LookUpSizes, payload: bytes) -> Rows:
     """Returns the key's LWE ciphertexts. Raises CiphertextInvalid for a key of the wrong size."""
     count = DIMENSION * sizes.switch[0]
     rows = np.empty((count, sizes.dimension + 1), dtype=np.uint64)
-    for taken, masks, bodies in _ciphertexts(payload, count, mask_words=sizes.dimension, body_words=1, together=1):
-        rows[taken, :-1], rows[taken, -1:] = masks, bodies
+    for span, masks, bodies in _ciphertexts(payload, count, mask_words=sizes.dimension, body_words=1, together=1):
+        rows[span, :-1], rows[span, -1:] = masks, bodies
     return rows
 
 
@@ -31,8 +31,8 @@ def fourier_key(sizes: LookUpSizes, payload: bytes, engine: Engine) -> Rows:
     per_bit, size = sizes.bootstrap[0] * (sizes.polynomials + 1), sizes.polynomial_size
     total = sizes.dimension * per_bit
     fourier = aligned(8 * total * (DIMENSION + size)).reshape(total, -1)
-    for taken, masks, bodies in _ciphertexts(payload, total, mask_words=DIMENSION, body_words=size, together=per_bit):
-        engine.to_fourier(sizes, np.concatenate((masks, bodies), axis=1), fourier[taken], bits=len(masks) // per_bit)
+    for span, masks, bodies in _ciphertexts(payload, total, mask_words=DIMENSION, body_words=size, together=per_bit):
+        engine.to_fourier(sizes, np.concatenate((masks, bodies), axis=1), fourier[span], bits=len(masks) // per_bit)
     return fourier
 
 
@@ -43,5 +43,5 @@ def _ciphertexts(
     if len(payload) != SEED_BYTES + 8 * count * body_words:
         raise CiphertextInvalid("an evaluation key is not as large as its parameters say", hint="hold a new key ceremony")
     bodies = np.frombuffer(payload, dtype="<u8", offset=SEED_BYTES).reshape(count, body_words)
-    for taken, masks in masks_of(payload, count, mask_words=mask_words, together=together):
-        yield taken, masks, bodies[taken]
+    for span, masks in masks_of(payload, count, mask_words=mask_words, together=together):
+        yield span, masks, bodies[span]

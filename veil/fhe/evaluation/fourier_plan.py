@@ -20,8 +20,11 @@ from veil.errors import FheUnavailable
 from veil.fhe.kernel.roots import COUNT, roots
 
 FAST_MEASUREMENTS = frozenset({4, 8})
-"""Of the library's 27 measurements these come out fast, and all others tie. Ordinary look-ups then get one step of radix 2 and
-transforms of radix 8, and wide ones radix 2 throughout. Released bytes depend on that."""
+"""Of the library's 27 measurements, these come out fast and all others tie.
+
+Ordinary look-ups then get one step of radix 2 and transforms of radix 8, and wide ones radix 2 throughout. Released bytes depend
+on that.
+"""
 
 FAST_NS, SLOW_NS = 5_000_000, 20_000_000
 
@@ -30,7 +33,7 @@ _SineAndCosine = ctypes.CFUNCTYPE(None, ctypes.c_double, ctypes.POINTER(ctypes.c
 
 
 class _Counter:
-    """Each pair of readings is one measurement; its length depends on its number only."""
+    """Fakes the clock. Each pair of readings is one measurement, whose length depends only on its number."""
 
     def __init__(self) -> None:
         self._readings = 0
@@ -46,7 +49,7 @@ class _Counter:
 
 
 def _shipped_sincos(angle: float, sine: "ctypes._Pointer[ctypes.c_double]", cosine: "ctypes._Pointer[ctypes.c_double]") -> None:
-    """Concrete asks for the angles pi k / 2048 below a right angle."""
+    """Replaces ``sincos`` with the roots that come with Veil. Concrete asks for the angles pi k / 2048 below a right angle."""
     cosine[0], sine[0] = roots().of_twist[round(angle / (math.pi / 2) * COUNT)]
 
 

@@ -1,7 +1,7 @@
 """Checks what this machine has for evaluating: members of a key committee need it, and so does a key ceremony.
 
-`veil evaluator install` adds two things. Concrete's library exists for x86-64 alone. The kernel
-(:mod:`veil.fhe.kernel`) takes gcc.
+`veil evaluator install` adds two things. Concrete's library exists for x86-64 alone. The kernel (:mod:`veil.fhe.kernel`) needs
+gcc.
 """
 
 import platform
@@ -15,7 +15,7 @@ CONCRETE_PACKAGE = Path(__file__).with_name("concrete.txt")
 """This requirements file pins the package that has the library."""
 
 CONCRETE_FOLDER = "concrete_python.libs"
-"""The package has the library in this folder. It links no Python, so that of any wheel serves every Python."""
+"""The package has the library in this folder. It links no Python, so the library of any wheel serves every Python."""
 
 CONCRETE_LIBRARY = "libConcretelangRuntime"
 
@@ -23,7 +23,7 @@ INSTALL = "veil evaluator install"
 
 
 class EvaluatorMissing(FheUnavailable):
-    """This machine lacks what evaluates, or the processor for it."""
+    """This machine lacks the evaluator's programs, or a processor that can run them."""
 
 
 def concrete_home() -> Path:

@@ -23,11 +23,11 @@ from veil.fhe.circuits.torus import Rows
 log = logging.getLogger(__name__)
 
 DISK_LEFT_BYTES = 1 << 30
-"""A key stays in memory where its file would leave less of the disk: the node's journal needs it more."""
+"""A key stays in memory if its file would leave less than this free: the node's journal needs the room more."""
 
 
 def key_files(directory: Path, count: int) -> list[BinaryIO]:
-    """Returns so many empty files without names, or none where ``directory`` takes no file."""
+    """Returns ``count`` empty files without names, or none if no file can be made in ``directory``."""
     try:
         return [tempfile.TemporaryFile(dir=directory) for _ in range(count)]
     except OSError as error:
@@ -36,7 +36,7 @@ def key_files(directory: Path, count: int) -> list[BinaryIO]:
 
 
 class ExpandedKey:
-    """Holds one key's words: in ``file``, which it closes, where the disk has room, else in memory."""
+    """Holds one key's words: in ``file`` if the disk has room, and else in memory. It closes ``file``."""
 
     def __init__(self, rows: Rows, file: BinaryIO | None) -> None:
         self._mapping = _mapped(rows, file) if file is not None else None
@@ -53,7 +53,7 @@ class ExpandedKey:
 
 
 def _mapped(rows: Rows, file: BinaryIO) -> mmap.mmap | None:
-    """Returns a read-only mapping of a copy on disk; None where the disk does not take it."""
+    """Returns a read-only mapping of a copy on disk; None if the disk has no room, or fails."""
     try:
         with file:
             disk = os.fstatvfs(file.fileno())

@@ -25,13 +25,13 @@ class SharedSecrets:
 
     dealer: int
     bits: list[ring.Polynomial]
-    """The joint bits modulo 2^64, as ``RunTerms.places`` divides them."""
+    """Holds the joint bits modulo 2^64, divided as ``RunTerms.places`` says."""
     field: list[int]
-    """The outputs' secret in the committee's field."""
+    """Holds the outputs' secret in the committee's field."""
     square: ring.Polynomial
-    """The square of the inputs' secret, right in its lower 32 bits."""
+    """Holds the square of the inputs' secret. Only its lower 32 bits are correct."""
     products: list[Terms]
-    """For each bootstrapping key, each bit of one secret times the other secret."""
+    """Holds, for each bootstrapping key, each bit of one secret times the other secret."""
 
 
 def bodies(terms: RunTerms, shared: SharedSecrets, draws: Draws) -> Iterator[ring.Polynomial]:
@@ -49,38 +49,41 @@ def _public_key(terms: RunTerms, shared: SharedSecrets, errors: ring.Polynomial,
     """Returns b, then the encryptions of (2 s - u)^2 = 4 s^2 - 4 u s + u^2, u being the polynomial of ones."""
     secret, deviation = shared.bits[terms.layout.inputs], terms.layout.deviation
     blank = PublicKey(terms.epoch, deviation, terms.mask_seed(0), np.zeros_like(secret))
-    found = ring.word_products(ring.word_spectra(secret[None]), np.stack([blank.a, *blank.square_masks])[:, None])
+    key_bodies = ring.word_products(ring.word_spectra(secret[None]), np.stack([blank.a, *blank.square_masks])[:, None])
     square = np.uint64(4) * (shared.square - ring.times_ones(secret))
     if shared.dealer == 0:
         square += ring.times_ones(np.ones_like(secret))
-    found[0] += errors
-    found[1:] += repeatable.errors(draws.take, found[1:].shape, deviation) + (square << _words(SQUARE_SHIFTS)[:, None])
-    return found
+    key_bodies[0] += errors
+    key_bodies[1:] += repeatable.errors(draws.take, key_bodies[1:].shape, deviation) + (square << _words(SQUARE_SHIFTS)[:, None])
+    return key_bodies
 
 
 def _bootstrapping(
     key: EvaluationKeyLayout, seed: bytes, shared: SharedSecrets, products: Terms, draws: Draws
 ) -> Iterator[ring.Polynomial]:
-    """Each bit and level has a row with -bit * polynomial for each polynomial of the secret, and a last row with the bit."""
+    """Yields the bodies of a bootstrapping key, piece by piece.
+
+    Each bit and level has a row with -bit * polynomial for each polynomial of the secret, and a last row with the bit.
+    """
     bits, secret = shared.bits[key.of], shared.bits[key.under].reshape(key.polynomials, -1)
     factors, rows = ring.word_spectra(secret), key.levels * (key.polynomials + 1)
-    for taken, masks in masks_of(seed, len(bits) * rows, mask_words=secret.size, together=rows):
-        which = slice(taken.start // rows, taken.stop // rows)
+    for span, masks in masks_of(seed, len(bits) * rows, mask_words=secret.size, together=rows):
+        bit_span = slice(span.start // rows, span.stop // rows)
         messages = np.zeros((len(masks) // rows, key.polynomials + 1, secret.shape[1]), np.uint64)
-        messages[:, :-1] -= products[which].reshape(-1, *secret.shape)
-        messages[:, -1, 0] = bits[which]
+        messages[:, :-1] -= products[bit_span].reshape(-1, *secret.shape)
+        messages[:, -1, 0] = bits[bit_span]
         lifted = messages[:, None] << _words(key.shifts)[:, None, None]
         masked = ring.word_products(factors, masks.reshape(-1, *secret.shape)).reshape(lifted.shape)
         yield masked + repeatable.errors(draws.take, lifted.shape, key.deviation) + lifted
 
 
 def _switching(key: EvaluationKeyLayout, seed: bytes, shared: SharedSecrets) -> ring.Polynomial:
-    """Returns the bodies without their noise: one for each bit and level."""
+    """Returns the bodies of a key switching key without their noise: one for each bit and level."""
     secret = shared.bits[key.under]
-    found: ring.Polynomial = (shared.bits[key.of][:, None] << _words(key.shifts)).ravel()
-    for taken, masks in masks_of(seed, len(found), mask_words=len(secret), together=1):
-        found[taken] += masks @ secret
-    return found
+    key_bodies: ring.Polynomial = (shared.bits[key.of][:, None] << _words(key.shifts)).ravel()
+    for span, masks in masks_of(seed, len(key_bodies), mask_words=len(secret), together=1):
+        key_bodies[span] += masks @ secret
+    return key_bodies
 
 
 def _words(shifts: tuple[int, ...]) -> ring.Polynomial:

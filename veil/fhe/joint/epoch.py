@@ -25,18 +25,18 @@ def decryptions_of(plan: CeremonyPlan, dealers: int) -> int:
     Raises ConfigInvalid if that leaves none, so ask before the ceremony begins.
     """
     bits = max(spec.result_bits for spec in plan.circuits)
-    left = flooding.max_decryptions(plan.parameters, plan.members, plan.threshold, bits, dealers)
-    if left < 1:
+    allowed = flooding.max_decryptions(plan.parameters, plan.members, plan.threshold, bits, dealers)
+    if allowed < 1:
         raise ConfigInvalid(
             f"with {dealers} dealers and {plan.threshold} of {plan.members} members the parameter set {plan.parameters!r} "
             "hides too little for one decryption",
             hint="use fewer dealers or members, smaller circuits, or the parameter set 'flooded'",
         )
-    return left
+    return allowed
 
 
 def material_of_keys(plan: CeremonyPlan, encoding: Encoding, keys: JointKeys, dealers: int) -> EpochMaterial:
-    """Returns the material, its classes still empty. Raises ConfigInvalid as :func:`decryptions_of`."""
+    """Returns the material, with ``classes`` (the known answer) still empty. Raises ConfigInvalid as :func:`decryptions_of`."""
     public = PublicKey.from_bytes(keys.public_key)
     return EpochMaterial(
         epoch=Epoch(plan.epoch),

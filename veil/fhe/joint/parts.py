@@ -35,11 +35,11 @@ class JointKeys:
 
 def part_of(terms: RunTerms, shared: SharedSecrets, draws: Draws) -> bytes:
     """Returns a dealer's part."""
-    written = [piece.astype("<u8").tobytes() for piece in bodies(terms, shared, draws)]
+    body_pieces = [piece.astype("<u8").tobytes() for piece in bodies(terms, shared, draws)]
     name = keyshare.unnamed(terms.epoch)
     pieces = keyshare.deal(name, shared.field, len(terms.sealing_keys), terms.threshold, random=draws.take)
     boxes = [_sealed(key, piece.to_secret().reveal(), draws) for key, piece in zip(terms.sealing_keys, pieces, strict=True)]
-    return b"".join(written + boxes)
+    return b"".join(body_pieces + boxes)
 
 
 def add_up(terms: RunTerms, parts: Iterable[bytes]) -> JointKeys:

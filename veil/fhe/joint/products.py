@@ -22,7 +22,7 @@ from veil.fhe.joint.transfers import TransferChooser, TransferHolder
 T = TypeVar("T")
 
 Exchange = Generator[dict[int, bytes], Mapping[int, bytes], T]
-"""In each step an exchange yields its messages by receiver, and is given those for it by sender."""
+"""In each step an exchange yields its messages by receiver, and receives its own messages by sender."""
 
 Terms = npt.NDArray[Any]
 """One dealer's terms of shared values: unsigned words, which wrap, or Python's integers for the committee's field."""
@@ -76,20 +76,21 @@ class DealerLinks:
 
 def multiply(links: DealerLinks, asked: Sequence[tuple[JointProduct, Terms]]) -> Exchange[list[Terms]]:
     """Returns this dealer's terms of each product, given its terms of the vectors. Takes one step for each dealer."""
-    found = [np.zeros(product.shape, product.dtype) for product, _ in asked]
+    results = [np.zeros(product.shape, product.dtype) for product, _ in asked]
     for turn in range(len(links.holding) + 1):
-        # This frame lives until the last turn, so it gives no message a name: five dealers in one process would keep a gigabyte.
+        # This generator's variables live until the last turn, so no message is stored in one: five dealers in one process would
+        # keep a gigabyte.
         if turn == links.dealer:
-            _choose(links, asked, found, (yield {}))
+            _choose(links, asked, results, (yield {}))
         else:
-            yield {turn: _offer(links.holding[turn], asked, found)}
-    return found
+            yield {turn: _offer(links.holding[turn], asked, results)}
+    return results
 
 
-def _offer(holder: TransferHolder, asked: Sequence[tuple[JointProduct, Terms]], found: list[Terms]) -> bytes:
-    """Returns the message for the dealer whose turn it is, and updates this dealer's terms in ``found``."""
+def _offer(holder: TransferHolder, asked: Sequence[tuple[JointProduct, Terms]], results: list[Terms]) -> bytes:
+    """Returns the message for the dealer whose turn it is, and updates this dealer's terms in ``results``."""
     pieces = []
-    for (product, vectors), terms in zip(asked, found, strict=True):
+    for (product, vectors), terms in zip(asked, results, strict=True):
         zero, one = map(product.read, holder.pads(product.name, product.places, product.width * product.number_bytes))
         pieces.append(product.write(vectors - 2 * terms + zero - one))
         terms -= zero
@@ -97,11 +98,11 @@ def _offer(holder: TransferHolder, asked: Sequence[tuple[JointProduct, Terms]], 
 
 
 def _choose(
-    links: DealerLinks, asked: Sequence[tuple[JointProduct, Terms]], found: list[Terms], received: Mapping[int, bytes]
+    links: DealerLinks, asked: Sequence[tuple[JointProduct, Terms]], results: list[Terms], received: Mapping[int, bytes]
 ) -> None:
-    """Takes this dealer's own turn, and updates its terms in ``found``."""
+    """Takes this dealer's own turn, and updates its terms in ``results``."""
     start = 0
-    for (product, vectors), terms in zip(asked, found, strict=True):
+    for (product, vectors), terms in zip(asked, results, strict=True):
         sent = {other: message[start : start + product.size_bytes] for other, message in received.items()}
         terms += _chosen(links, product, vectors - 2 * terms, sent)
         start += product.size_bytes

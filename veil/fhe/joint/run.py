@@ -1,6 +1,6 @@
 """Plays one dealer's side of a *run*, which makes one set of keys.
 
-What a dealer sends depends on its seed and on what it received, and on nothing else. So anybody who has all seeds can play the
+What a dealer sends depends on its seed and on what it received, and on nothing else. So any party that has all seeds can play the
 run again, and gets the same messages. A run trusts the others to follow it; :mod:`veil.ceremony.joint` checks that they do.
 """
 
@@ -25,7 +25,7 @@ __all__ = ["DealerRun", "MessageInvalid", "RunTerms", "check_message", "play"]
 
 
 class MessageInvalid(CiphertextInvalid):
-    """``dealer`` has sent what no seed gives."""
+    """``dealer`` has sent a message that no seed can produce."""
 
     def __init__(self, dealer: int, what: str) -> None:
         super().__init__(what)
@@ -33,7 +33,7 @@ class MessageInvalid(CiphertextInvalid):
 
 
 def check_message(terms: RunTerms, step: int, sender: int, receiver: int, message: bytes) -> None:
-    """Raises MessageInvalid for a message that a run cannot take. No secret has a say in that, so anybody can check it."""
+    """Raises MessageInvalid for a malformed message. The check needs no secret, so any party can make it."""
     expected = terms.message_bytes(step, sender, receiver)
     if len(message) != expected:
         raise MessageInvalid(sender, f"a message of {len(message)} bytes, not {expected}")
@@ -80,15 +80,15 @@ class DealerRun:
         The seeds of pairs are public. They hide honest members' partials from each other, and only one dealer counts as honest.
         """
         assert self._shared is not None
-        member, everybody = self.dealer + 1, range(1, self.terms.dealers + 1)
-        inverse = pow(weight(member, everybody), -1, FIELD)
+        member, all_members = self.dealer + 1, range(1, self.terms.dealers + 1)
+        inverse = pow(weight(member, all_members), -1, FIELD)
         return KeyShare(
             key=PublicKey.from_bytes(public_key).name,
             member=member,
-            members=len(everybody),
-            threshold=len(everybody),
+            members=len(all_members),
+            threshold=len(all_members),
             values=tuple(term * inverse % FIELD for term in self._shared.field),
-            pairwise={other: derived(self.terms.context, b"pair") for other in everybody if other != member},
+            pairwise={other: derived(self.terms.context, b"pair") for other in all_members if other != member},
         ).to_secret()
 
 
@@ -107,11 +107,13 @@ def _share_secrets(terms: RunTerms, dealer: int, draws: Draws) -> Exchange[Share
     links = yield from _connect(terms, dealer, draws)
 
     one = int(dealer == 0)
-    words, field = yield from multiply(links, [(asked, np.full(1, one, asked.dtype)) for asked in terms.numbers])
+    words, field = yield from multiply(links, [(product, np.full(1, one, product.dtype)) for product in terms.numbers])
     bits = [words[places, 0] for places in terms.places]
 
     for_square, *for_keys = terms.products
-    secrets = [(asked, bits[key.under].astype(asked.dtype)) for asked, key in zip(for_keys, layout.bootstrapping, strict=True)]
+    secrets = [
+        (product, bits[key.under].astype(product.dtype)) for product, key in zip(for_keys, layout.bootstrapping, strict=True)
+    ]
     rotations = _rotations(bits[layout.inputs].astype(for_square.dtype))
     square, *products = yield from multiply(links, [(for_square, rotations), *secrets])
     return SharedSecrets(

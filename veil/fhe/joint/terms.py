@@ -35,7 +35,7 @@ class RunTerms:
     """Each member of the committee has a public key of X25519 here, to which its share is sealed."""
     threshold: int
     context: bytes
-    """No other run has the same. It covers every dealer's commitment to its seed, so that none chooses masks or draws."""
+    """Identifies this run. It covers every dealer's commitment to its seed, so that no dealer chooses masks or draws."""
 
     @property
     def steps(self) -> int:
@@ -76,7 +76,7 @@ class RunTerms:
     def products(self) -> tuple[JointProduct, ...]:
         """Returns the products with a secret: for the square of the inputs' secret, then for each bootstrapping key."""
         layout = self.layout
-        wanted = [
+        factors = [
             (layout.inputs, layout.inputs, SQUARE_SHIFTS),
             *((key.of, key.under, key.shifts) for key in layout.bootstrapping),
         ]
@@ -87,7 +87,7 @@ class RunTerms:
                 width=layout.dimensions[vector],
                 number_bytes=4 if min(shifts) >= 32 else 8,  # a shift drops the higher bits
             )
-            for number, (bits, vector, shifts) in enumerate(wanted)
+            for number, (bits, vector, shifts) in enumerate(factors)
         )
 
     @property

@@ -41,12 +41,12 @@ def columns_bytes(count: int) -> int:
 
 
 def are_points(message: bytes) -> bool:
-    """True if ``message`` consists of points of prime order. Both sides take no others: a multiple of those would leak bits."""
+    """True if ``message`` consists of points of prime order. Both sides accept no others: a multiple of those would leak bits."""
     return all(map(curve.crypto_core_ed25519_is_valid_point, _points(message)))
 
 
 class TransferChooser:
-    """The side that has the bits. ``name`` is of this pair of dealers in this run, in this direction."""
+    """Plays the side that has the bits. ``name`` identifies this pair of dealers, in this run and direction."""
 
     def __init__(self, name: bytes, draws: Draws, bits: Bits) -> None:
         self._name = name
@@ -70,20 +70,20 @@ class TransferChooser:
 
 
 class TransferHolder:
-    """The side that gets both pads of each of ``count`` bits. ``point`` is the chooser's."""
+    """Plays the side that gets both pads of each of ``count`` bits. ``point`` is the chooser's."""
 
     def __init__(self, name: bytes, draws: Draws, count: int, point: bytes) -> None:
         self._name = name
         self._secret = draws.bits(WIDTH)
         scalars = [_scalar(draws) for _ in range(WIDTH)]
         plain = [curve.crypto_scalarmult_ed25519_base_noclamp(scalar) for scalar in scalars]
-        both = [(one, curve.crypto_core_ed25519_add(one, point)) for one in plain]
+        both = [(base, curve.crypto_core_ed25519_add(base, point)) for base in plain]
         self.answer = b"".join(points[bit] for points, bit in zip(both, self._secret.tolist(), strict=True))
         self._columns = _columns(name, [curve.crypto_scalarmult_ed25519_noclamp(scalar, point) for scalar in scalars], count)
         self._rows = np.empty((0, WIDTH // 8), np.uint8)
 
     def extend(self, columns: bytes) -> None:
-        """Takes the chooser's columns. Any bytes of the right size are some chooser's."""
+        """Takes the chooser's columns. Any bytes of the right size are valid columns."""
         sent = np.frombuffer(columns, np.uint8).reshape(self._columns.shape)
         self._rows = _transposed(self._columns ^ (sent * self._secret[:, None]))
 

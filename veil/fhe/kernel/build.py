@@ -53,7 +53,7 @@ def compiler() -> list[str]:
 
 
 def compile_to(command: Sequence[str], instructions: InstructionSet, target: Path, more_options: Sequence[str] = ()) -> None:
-    """Writes the kernel as a shared library, whole or not at all. Raises Unavailable with the compiler's words, and OSError."""
+    """Writes the kernel as a shared library, whole or not at all. Raises Unavailable with the compiler's message, and OSError."""
     draft = target.with_suffix(f".{os.getpid()}.new")
     arguments = [
         *OPTIONS,
@@ -64,10 +64,10 @@ def compile_to(command: Sequence[str], instructions: InstructionSet, target: Pat
         str(draft),
         *map(str, sorted(SOURCES.glob("*.c"))),
     ]
-    done = subprocesses.run([*command, *arguments], env=environment("TMPDIR"), capture_output=True, text=True, check=False)
-    if done.returncode:
+    process = subprocesses.run([*command, *arguments], env=environment("TMPDIR"), capture_output=True, text=True, check=False)
+    if process.returncode:
         raise Unavailable(
-            f"{command[0]} cannot compile the kernel for {instructions.name}: {done.stderr.strip()[-1000:]}",
+            f"{command[0]} cannot compile the kernel for {instructions.name}: {process.stderr.strip()[-1000:]}",
             hint="install gcc and the C library's headers (apt install gcc libc6-dev), and run the command again",
         )
     with replacing(target, mode=0o644) as file:
@@ -80,9 +80,9 @@ def compile_to(command: Sequence[str], instructions: InstructionSet, target: Pat
 def install(command: Sequence[str]) -> None:
     """Compiles the kernel for each set of this architecture, and removes those of other releases. Raises Unavailable, OSError."""
     folder().mkdir(parents=True, exist_ok=True)
-    wanted = instruction_sets.of_architecture()
+    sets = instruction_sets.of_architecture()
     with ThreadPoolExecutor() as compilers:
-        list(compilers.map(functools.partial(compile_to, command), wanted, map(library_path, wanted)))
+        list(compilers.map(functools.partial(compile_to, command), sets, map(library_path, sets)))
     for other in folder().parent.glob("kernel-*"):
         if other != folder():
             shutil.rmtree(other)

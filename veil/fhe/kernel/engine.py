@@ -1,4 +1,4 @@
-"""Calls the compiled kernel, and does the steps of a look-up around it that cost nothing."""
+"""Calls the compiled kernel, and does the cheap steps of a look-up around it in numpy."""
 
 import ctypes
 from pathlib import Path
@@ -46,8 +46,8 @@ class KernelEngine:
         assert (key.size, rows.shape[1]) == (steps * _piece_words(sizes), steps + 1)
         powers = _highest_bits(rows, sizes.rotated_bits)
         accumulators = _accumulators(sizes, table, powers[:, -1])
-        of_masks = np.ascontiguousarray(powers[:, :-1])
-        native.call(self._library, "veil_rotate", accumulators, key, of_masks, len(rows), steps, _is_wide(sizes))
+        mask_powers = np.ascontiguousarray(powers[:, :-1])
+        native.call(self._library, "veil_rotate", accumulators, key, mask_powers, len(rows), steps, _is_wide(sizes))
         return _first_coefficients(accumulators[..., :size])
 
 
@@ -62,7 +62,7 @@ def _piece_words(sizes: LookUpSizes) -> int:
 
 
 def _highest_bits(rows: Rows, count: int) -> Rows:
-    """Returns so many bits of each word, rounded to the nearest with ties upwards."""
+    """Returns the highest ``count`` bits of each word, rounded to the nearest with ties upwards."""
     dropped = 64 - count
     return (rows + np.uint64(1 << (dropped - 1))) >> np.uint64(dropped)
 

@@ -11,9 +11,9 @@ class InstructionSet:
     machine: str
     """The architecture, as `uname -m` prints it."""
     features: tuple[str, ...]
-    """A processor needs these, by numpy's names."""
+    """A processor needs these features, which have numpy's names."""
     options: tuple[str, ...]
-    """The compiler takes these."""
+    """The compiler gets these options."""
 
 
 AVX512 = InstructionSet("AVX-512", "x86_64", ("AVX2", "FMA3", "AVX512F", "AVX512DQ"), ("-mfma", "-mavx512f", "-mavx512dq"))
@@ -29,7 +29,7 @@ def of_architecture(machine: str = "") -> list[InstructionSet]:
 def of_processor() -> list[InstructionSet]:
     """Returns the sets that this processor runs, the fastest first.
 
-    numpy has asked the processor itself. /proc/cpuinfo shows the host's under an emulator.
+    numpy has asked the processor itself, whereas /proc/cpuinfo shows the host's features under an emulator.
     """
     present = importlib.import_module("numpy._core._multiarray_umath").__cpu_features__
     return [candidate for candidate in of_architecture() if all(present.get(feature) for feature in candidate.features)]

@@ -11,7 +11,7 @@ COUNT = 1024
 
 
 class Roots(NamedTuple):
-    """Each has COUNT rows of a real and an imaginary part."""
+    """Holds two tables of roots. Each has COUNT rows of a real and an imaginary part."""
 
     of_transform: npt.NDArray[np.float64]
     """Row k is exp(-2 pi i k / 1024)."""

@@ -27,7 +27,7 @@ DEFAULT_CIRCUITS = (CircuitSpec("default", "choose", 4),)
 
 @dataclass(frozen=True, slots=True)
 class CeremonyResult:
-    """``sealed[i]`` is the share of member i+1, sealed to it alone."""
+    """Holds a new epoch's material and shares. ``sealed[i]`` is the share of member i+1, sealed to it alone."""
 
     material: EpochMaterial
     sealed: tuple[bytes, ...]

@@ -1,8 +1,8 @@
 """An epoch's secret key lives and dies in this child (``python -m veil.fhe.keys.ceremony_child``).
 
-Generates keys, makes the public key and the shares, and writes all of it to its parent, the dealer,
-through a pipe: the secret itself exists in this process only, the shares together in these two and the pipe, never on a disk.
-The process then ends.
+It generates the keys, makes the public key and the shares, and writes the public material and the shares to its parent, the
+dealer, through a pipe. The secret itself exists only in this process. The shares are together only in these two processes and the
+pipe, never on a disk. The process then ends.
 """
 
 import math
@@ -38,7 +38,7 @@ def main() -> int:
 
 
 def hold(plan: CeremonyPlan, encoding: Encoding) -> list[bytes]:
-    """Returns the material (its classes still empty), then each member's share."""
+    """Returns the material (with ``classes``, the known answer, still empty), then each member's share."""
     security = keyset.security_of(plan.circuits)
     secret_keys, evaluation_keys = concrete_keys.generate(keyset.specification(plan.parameters, security))
     deviation = math.sqrt(keyset.VARIANCES[security][vectors.DIMENSION])
@@ -59,8 +59,8 @@ def hold(plan: CeremonyPlan, encoding: Encoding) -> list[bytes]:
         flooding_bits=flooding.flooding_bits(plan.parameters, plan.members, plan.threshold),
         max_decryptions=flooding.max_decryptions(plan.parameters, plan.members, plan.threshold, bits_per_result),
     )
-    opening = secret_keys[keyset.output_secret(plan.parameters)]
-    shares = keyshare.deal(public.name, opening.tolist(), plan.members, plan.threshold)
+    output_secret = secret_keys[keyset.output_secret(plan.parameters)]
+    shares = keyshare.deal(public.name, output_secret.tolist(), plan.members, plan.threshold)
     return [material.to_bytes(), *(share.to_secret().reveal() for share in shares)]
 
 

@@ -39,11 +39,11 @@ def make_plan(epoch: int, members: int, threshold: int, circuits: tuple[CircuitS
         check_spec(spec)
     if parameters not in get_args(Parameters):
         raise ConfigInvalid(f"the parameter set {parameters!r} is not known", hint=f"use one of {list(get_args(Parameters))}")
-    known = cast(Parameters, parameters)
+    parameter_set = cast(Parameters, parameters)
     bits = max(spec.result_bits for spec in circuits)
-    if max_decryptions(known, members, threshold, bits) < 1:
+    if max_decryptions(parameter_set, members, threshold, bits) < 1:
         raise ConfigInvalid(
             f"with {threshold} of {members} members the parameter set {parameters!r} hides too little for one decryption",
             hint="use fewer members, smaller circuits, or the parameter set 'flooded'",
         )
-    return CeremonyPlan(epoch=epoch, members=members, threshold=threshold, circuits=circuits, parameters=known)
+    return CeremonyPlan(epoch=epoch, members=members, threshold=threshold, circuits=circuits, parameters=parameter_set)

@@ -1,6 +1,6 @@
 """Makes a single dealer's keys with Concrete's library.
 
-Left alone, Concrete draws all seeds from the processor (RDSEED). The secrets, the masks' seeds and a part of the noise
+By default, Concrete draws all seeds from the processor (RDSEED). The secrets, the masks' seeds and a part of the noise
 (:mod:`veil.fhe.keys.key_noise`) are the operating system's here, which has other sources beside the processor.
 """
 
@@ -18,7 +18,7 @@ from veil.fhe.evaluation.masks import SEED_BYTES
 from veil.fhe.keys import key_noise
 
 SecretKeys = dict[int, npt.NDArray[np.int64]]
-"""Has the bits of each secret, by its number in a client specification."""
+"""Holds the bits of each secret, by its number in a client specification."""
 
 _ON_ALL_CORES = 1
 """This is the value ``Rayon`` of Concrete's ``Parallelism``."""
@@ -34,8 +34,8 @@ def generate(client: bytes) -> tuple[SecretKeys, bytes]:
     """Returns fresh secrets, and their serialised evaluation keys, as a client specification asks. Raises EvaluatorMissing."""
     keyset = json.loads(client)["keyset"]
     secret_keys = {key["id"]: _random_bits(key["params"]["lweDimension"]) for key in keyset["lweSecretKeys"]}
-    wanted = (key for kind in values.KEY_KINDS for key in keyset[kind])
-    evaluation_keys = values.evaluation_keys(client, lambda _, size_bytes: _seeded_key(next(wanted), secret_keys, size_bytes))
+    key_infos = (key for kind in values.KEY_KINDS for key in keyset[kind])
+    evaluation_keys = values.evaluation_keys(client, lambda _, size_bytes: _seeded_key(next(key_infos), secret_keys, size_bytes))
     return secret_keys, key_noise.with_noise(evaluation_keys, client)
 
 

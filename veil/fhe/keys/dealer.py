@@ -1,8 +1,8 @@
 """The dealer of a key ceremony (``python -m veil.fhe.keys.dealer``) holds all shares for a moment, and gives out sealed ones.
 
-A child of its own makes the keys and deals; the secret key dies with it. The dealer is trusted for that moment: an
-attacker who reads its memory then has all shares, so it allows neither debuggers nor core files. It has the known input
-evaluated, and decrypts the answer with the fresh shares: an epoch that does not work is not published.
+A child of its own makes the keys and deals; the secret key dies with it. The dealer is trusted for that moment: an attacker that
+reads its memory then has all shares, so it allows neither debuggers nor core files. It has the known input evaluated, and
+decrypts the answer with the fresh shares: an epoch that does not work is not published.
 """
 
 import asyncio
@@ -48,7 +48,10 @@ def main() -> int:
 
 
 async def _deal_into(answer: list[bytes], request: Sequence[bytes]) -> None:
-    """Gives nothing back: asyncio writes out a program's result when it ends, which takes seconds for this one."""
+    """Appends the answer to ``answer``, and returns nothing.
+
+    asyncio formats a program's result as text when it ends, which would take seconds for this one.
+    """
     answer += await deal(request[0], request[1], request[2:])
 
 

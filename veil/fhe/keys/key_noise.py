@@ -14,8 +14,10 @@ from veil.fhe.encryption import ring
 from veil.fhe.evaluation.masks import PIECE_WORDS
 
 PART = 1 / 8
-"""The added noise has this part of Concrete's standard deviation: 1.6 % more variance. Alone it makes an LWE instance of over 100
-bits."""
+"""The added noise has this fraction of Concrete's standard deviation: 1.6 % more variance.
+
+Alone it makes an LWE instance of over 100 bits.
+"""
 
 
 def with_noise(evaluation_keys: bytes, client: bytes) -> bytes:

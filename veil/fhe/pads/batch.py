@@ -53,8 +53,10 @@ BATCH_BYTES = _HEADER.size + sum(_PARTS)
 
 @dataclass(frozen=True, slots=True)
 class Made:
-    """Holds a batch of this node's own. ``tables`` reveal every difference that was sent under them: never write them to a
-    disk."""
+    """Holds a batch that this node has made.
+
+    ``tables`` reveal every difference that was sent under them: never write them to a disk.
+    """
 
     content: bytes
     """The pads and their proof are public."""
@@ -87,13 +89,15 @@ def make(key: PublicKey, context: bytes, blinding: Blinding = WIDE) -> Made:
 
 
 def remake(key: PublicKey, seed: bytes) -> tuple[bytes, npt.NDArray[np.uint8]]:
-    """Returns the pad that was made of ``seed``, as members have it, and its table. About a millisecond."""
+    """Returns the pad that was made of ``seed``, as members have it, and its table. It takes about a millisecond."""
     sent, openings = _encrypted(key, (seed,))
     return _telemetry(key, sent)[0], openings.tables[0].astype(np.uint8)
 
 
 def check(key: PublicKey, context: bytes, content: bytes, blinding: Blinding = WIDE) -> tuple[bytes, ...]:
-    """Returns the pads of a batch, each a ciphertext of the form of telemetry, in their order. Half a second of one core.
+    """Returns the pads of a batch, each a ciphertext of the form of telemetry, in their order.
+
+    It takes half a second of one core.
 
     Raises CiphertextInvalid unless ``content`` is a batch under ``key`` whose proof shows that the node that ``context`` names
     made it.

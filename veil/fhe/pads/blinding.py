@@ -1,8 +1,8 @@
-"""Blinds hide the openings in a proof's answers. This module draws them, and says which answers are safe to show and valid.
+"""Blinds hide the openings in a proof's answers. This module draws them, and says which answers are safe to send and valid.
 
-Wide blinds are uniform. Narrow ones are Gaussians of a few times the length of what they hide, and an answer is thrown away
-with the probability that makes all answers alike. What a narrow proof leaves of noise is little enough for
-pads that are multiplied with each other. docs/internals/pads.md derives the figures.
+Wide blinds are uniform. Narrow ones are Gaussians of a few times the length of what they hide, and an answer is thrown away with
+the probability that makes all answers alike. The noise that a narrow proof allows is small enough for pads that are multiplied
+with each other. docs/internals/pads.md derives the figures.
 """
 
 import math
@@ -55,8 +55,10 @@ class Wide:
         return self.holds(answers)
 
     def holds(self, answers: PadOpenings) -> bool:
-        """True within bounds in which each answer is as likely whatever the openings are, if their sums are within R_SUM and
-        ERROR_SUM."""
+        """True if the answers are within the bounds in which each is equally likely whatever the openings are.
+
+        That holds if the openings' sums are within R_SUM and ERROR_SUM.
+        """
         inside = _is_inside(answers.r, (1 << R_LOG2) - R_SUM)
         return inside and all(
             _is_inside(answers.errors[:, part], (1 << log2) - ERROR_SUM) for part, log2 in enumerate(_ERROR_LOG2)
@@ -69,12 +71,16 @@ class Narrow:
         self.version = bounds.version
 
     def draw(self, rows: int) -> PadOpenings:
-        drawn = [ring.gaussian((rows, vectors.DIMENSION), one / 2.0**64).view(np.int64) for one in self._bounds.deviations]
-        return PadOpenings(drawn[0], np.stack(drawn[1:], axis=1), _tables(rows))
+        blinds = [
+            ring.gaussian((rows, vectors.DIMENSION), deviation / 2.0**64).view(np.int64) for deviation in self._bounds.deviations
+        ]
+        return PadOpenings(blinds[0], np.stack(blinds[1:], axis=1), _tables(rows))
 
     def keeps(self, answers: PadOpenings, hidden: PadOpenings) -> bool:
-        """Keeps answers with probability f(z) / (M g(z)): f is the density of a blind, g that of a blind moved by what it
-        hides."""
+        """Keeps answers with probability f(z) / (M g(z)).
+
+        f is the density of a blind, and g that of a blind moved by what it hides.
+        """
         moved = least = 0.0
         parts = zip(_parts(answers), _parts(hidden), self._bounds.deviations, self._bounds.lengths, strict=True)
         for answer, secret, deviation, length in parts:
@@ -84,8 +90,8 @@ class Narrow:
                 return False
             moved += float(answer.astype(np.float64).ravel() @ own) / deviation - square / 2
             least += (length / deviation) ** 2
-        drawn = (int.from_bytes(os.urandom(7), "big") + 1) / 2.0**56
-        return math.log(drawn) <= -moved - TAIL * math.sqrt(least) - least / 2 and self.holds(answers)
+        uniform = (int.from_bytes(os.urandom(7), "big") + 1) / 2.0**56
+        return math.log(uniform) <= -moved - TAIL * math.sqrt(least) - least / 2 and self.holds(answers)
 
     def holds(self, answers: PadOpenings) -> bool:
         """True if no value of their transforms is larger than chance makes it: a few strong waves would add up in products."""

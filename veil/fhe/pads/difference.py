@@ -1,7 +1,7 @@
-"""In a round a node sends no ciphertext, but its table less the pad's, modulo 32, in clear.
+"""Computes and adds differences. In a round a node sends no ciphertext, but its table minus the pad's, modulo 32, in clear.
 
-A party that does not know the pad's table learns nothing from it. TWO differences under one pad are the difference of two tables:
-a pad is used once, ever.
+A party that does not know the pad's table learns nothing from it. TWO differences under one pad reveal the difference of two
+tables: a pad is used once, ever.
 """
 
 import numpy as np
@@ -17,14 +17,13 @@ DIFFERENCE_BYTES = vectors.DIMENSION * _BITS // 8
 
 
 def difference(table: Table, pad_table: Table) -> bytes:
-    """Returns ``table`` less the pad's, packed with 5 bits a slot, the lowest first."""
-    less = (table.astype(np.int16) - pad_table) % PHASES
-    return np.packbits((less[:, None] >> np.arange(_BITS)) & 1, bitorder="little").tobytes()
+    """Returns ``table`` minus the pad's, packed with 5 bits a slot, the lowest first."""
+    slots = (table.astype(np.int16) - pad_table) % PHASES
+    return np.packbits((slots[:, None] >> np.arange(_BITS)) & 1, bitorder="little").tobytes()
 
 
 def add(pad: bytes, key: KeyName, sent: bytes) -> bytes:
-    """Returns the telemetry vector of the table that ``sent`` is the difference of. Raises CiphertextInvalid for another
-    length."""
+    """Returns the telemetry vector of the table whose difference is ``sent``. Raises CiphertextInvalid for a wrong length."""
     if len(sent) != DIFFERENCE_BYTES:
         raise CiphertextInvalid(
             f"a difference of {len(sent)} bytes, {DIFFERENCE_BYTES} expected", hint="all members need the same version of veil"

@@ -10,7 +10,7 @@ PADS = 256
 """A batch has this many pads: a node can take part in as many rounds before it needs another one."""
 
 ROWS = 128
-"""The proof has this many rows: a pad that its maker cannot open gets by with probability 2^-ROWS a try."""
+"""The proof has this many rows: a pad that its maker cannot open passes with probability 2^-ROWS in each try."""
 
 PAD_BITS = 48
 """This many bits of each coefficient of a pad are sent; what is rounded off is about as large as its own noise."""
@@ -26,7 +26,7 @@ R_LOG2, MASK_ERROR_LOG2, BODY_ERROR_LOG2 = 27, 42, 47
 narrow enough for the noise that a pad may have by its proof. An error of the body is noise once, one of the mask 2^10 times."""
 
 TAIL = 12.0
-"""Answers hide what they should but for those that are so many deviations away: 2^-107 of them."""
+"""Answers hide the openings, except for answers that are this many deviations away: 2^-107 of them."""
 
 TRIES_MAX = 600
 """A prover tries this often. Up to five of six tries fail by chance: all of them fail only if the random numbers are broken."""
@@ -39,9 +39,9 @@ class NarrowBounds:
     version: int
     """A batch names its bounds by this number."""
     lengths: tuple[float, float, float]
-    """The sums that a proof hides, all rows together, are never longer, as long as random numbers are random."""
+    """The sums that a proof hides, all rows together, are never longer than this, unless the random numbers are broken."""
     widths: tuple[float, float, float]
-    """Blinds are so many times as wide as those lengths. Narrower ones leave a pad less noise, and take more tries."""
+    """Blinds are this many times as wide as those lengths. Narrower ones leave a pad less noise, and take more tries."""
     amplitude: float
     """No wave of an answer is larger than this many times the root mean square of its blind's waves."""
 

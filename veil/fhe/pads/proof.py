@@ -31,7 +31,7 @@ two kinds of batch without it."""
 
 @dataclass(frozen=True, slots=True)
 class PadProof:
-    """``seed`` is the hash that draws C."""
+    """Holds a proof; ``seed`` is the hash that draws the matrix C."""
 
     seed: bytes
     answers: PadOpenings
@@ -62,7 +62,7 @@ def is_sound(key: PublicKey, context: bytes, pads: ring.Polynomial, proof: PadPr
 
 
 def _statement(key: PublicKey, context: bytes, pads: ring.Polynomial, blinding: Blinding = WIDE) -> bytes:
-    """Returns what is proven, and of whom: digests, so that no part can be taken for another."""
+    """Returns what is proven, and for which node. It joins digests, so that no part can be mistaken for another."""
     parts = (key.to_bytes(), context, pads.astype("<u8").tobytes())
     domain = b"veil/pads-proof/1" if blinding.version in _UNHASHED_VERSIONS else b"veil/pads-proof/2" + bytes([blinding.version])
     return domain + b"".join(hashlib.sha256(part).digest() for part in parts)
