@@ -310,8 +310,8 @@ class PreparedAnswer:
 
 def _padding(before_bytes: int, padded_bytes: int = PADDED_BYTES) -> bytes:
     """Returns the last field of an answer whose other fields take ``before_bytes``."""
-    unpadded_bytes = before_bytes + len(canonical(bytes(PADDED_BYTES)))
-    return canonical(bytes(PADDED_BYTES + -unpadded_bytes % PADDED_BYTES))
+    unpadded_bytes = before_bytes + len(canonical(bytes(padded_bytes)))
+    return canonical(bytes(padded_bytes + -unpadded_bytes % padded_bytes))
 
 
 def _policy_pieces(policies: EncodedPolicies | None) -> list[bytes]:
