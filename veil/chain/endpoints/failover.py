@@ -252,7 +252,7 @@ class Endpoints:
                 return state.chain or 0, int(header.number, 16), int(header.timestamp, 16)
         except (ChainUnavailable, TimeoutError, ValueError) as error:
             if not state.complaint:
-                self._complain(state, f"does not answer ({error or 'too slow'})", lied=False)
+                self._complain(state, f"does not answer ({str(error) or 'too slow'})", lied=False)
             return None
 
     async def _compare_at(self, fresh: list[_EndpointState], height: int) -> None:
