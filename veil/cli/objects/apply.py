@@ -1,7 +1,7 @@
 """Implements `veil apply`, which checks every manifest here, then has the node apply each object (server-side apply)."""
 
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 import click
 
@@ -69,10 +69,7 @@ def apply(
     namespace: str,
 ) -> None:
     """Create or change objects from manifests."""
-    from veil.client.kinds import of_object
-    from veil.errors import Conflict, NotSeenYet
     from veil.kube_rules.selectors import selector as matching
-    from veil.manifest.kubernetes.shared_names import printed_kind
 
     if prune and (bool(selector) == everything or dry_run == "client"):
         raise click.UsageError("--prune needs -l or --all, to say what it may delete. It does not work with --dry-run=client.")
@@ -86,62 +83,19 @@ def apply(
     if show_public:
         print_public(connection, applicable, namespace, manager=MANAGER, force=force_conflicts, output=output)
         return
-
-    def name_of(obj: "Obj", written_as: str) -> str:
-        """Returns KIND/NAME. With `-o` that is the stored kind, because programs read `-o name`."""
-        kind = "" if output else printed_kind(written_as)
-        return f"{kind or of_object(obj).singular}/{obj['metadata']['name']}"
-
     if dry_run == "client":
         _refuse_crowded(applicable)
-        for manifest in applicable:
-            obj, name = manifest.obj, name_of(manifest.obj, manifest.written_as)
-            if output in ("json", "yaml"):
-                click.echo(dump(obj, output))
-            else:
-                click.echo(name if output else f"{name} valid (dry run)")
+        _print_valid(applicable, output)
         return
-    dry_run_note = " (dry run)" if dry_run == "server" else ""
-    objects_before: dict[int, Obj | None] = {}
 
-    def apply_one(client: "BlockingClient", manifest: "GivenObject") -> "tuple[Obj | None, Obj]":
-        """Returns the object as it was before this command, and as it is now."""
-        obj, resource, metadata = manifest.obj, of_object(manifest.obj), metadata_of(manifest.obj)
-        if id(obj) not in objects_before and not output:  # only the words "created" and "unchanged" need it
-            objects_before[id(obj)] = client.find(resource, metadata["name"], metadata.get("namespace", ""))
-        before = objects_before.get(id(obj))
-        try:
-            compatible = as_known_to(client, obj)
-            with at_its_line(manifest):
-                return before, client.apply(
-                    resource,
-                    compatible,
-                    manager=MANAGER,
-                    force=force_conflicts,
-                    dry_run=dry_run == "server",
-                    written_as=manifest.written_as,
-                )
-        except Conflict as error:
-            raise Conflict(error.message, hint=error.hint or CONFLICT_HINT) from error
-        except NotSeenYet as error:
-            print_warning(error.message)
-            return before, obj
-
-    def print_result(result: "tuple[str, Obj | None, Obj]") -> None:
-        written_as, before, after = result
-        name = name_of(after, written_as)
-        if output in ("json", "yaml"):
-            click.echo(dump(without_notes(after), output))
-        else:
-            click.echo(name if output else f"{name} {_what_happened(before, after)}{dry_run_note}")
-
+    run = _ApplyRun(force=force_conflicts, is_dry=dry_run == "server", output=output)
     namespaced = [manifest._replace(obj=in_namespace(manifest.obj, connection, namespace)) for manifest in applicable]
     spared = [in_namespace(manifest.obj, connection, namespace) for manifest in manifests]
     run_batch(
         connection,
         independent_groups(namespaced, lambda manifest: _grouping_key(manifest.obj)),
-        lambda client, manifest: (manifest.written_as, *apply_one(client, manifest)),
-        print_result,
+        run.apply,
+        run.print_result,
         BatchAction(
             "applying",
             "applied",
@@ -152,7 +106,71 @@ def apply(
         needed=lambda manifest: manifest.obj["kind"] == "Namespace",
     )
     if prune:
-        _prune(connection, spared, selector, dry_run_note)
+        _prune(connection, spared, selector, run.dry_run_note)
+
+
+class _AppliedObject(NamedTuple):
+    written_as: str
+    before: "Obj | None"
+    """The object as it was before this command; None if it is new, or the output does not need it."""
+    after: "Obj"
+
+
+class _ApplyRun:
+    """Has the node apply the objects of one command, and prints what has become of each."""
+
+    def __init__(self, *, force: bool, is_dry: bool, output: str | None) -> None:
+        self.dry_run_note = " (dry run)" if is_dry else ""
+        self._force = force
+        self._is_dry = is_dry
+        self._output = output
+        self._objects_before: dict[int, Obj | None] = {}
+        """What the first try found, by the ``id`` of the manifest's object. A second try may find what the first has written."""
+
+    def apply(self, client: "BlockingClient", manifest: "GivenObject") -> _AppliedObject:
+        from veil.client.kinds import of_object
+        from veil.errors import Conflict, NotSeenYet
+
+        obj, resource, metadata = manifest.obj, of_object(manifest.obj), metadata_of(manifest.obj)
+        if id(obj) not in self._objects_before and not self._output:  # only the words "created" and "unchanged" need it
+            self._objects_before[id(obj)] = client.find(resource, metadata["name"], metadata.get("namespace", ""))
+        try:
+            compatible = as_known_to(client, obj)
+            with at_its_line(manifest):
+                after = client.apply(
+                    resource, compatible, manager=MANAGER, force=self._force, dry_run=self._is_dry, written_as=manifest.written_as
+                )
+        except Conflict as error:
+            raise Conflict(error.message, hint=error.hint or CONFLICT_HINT) from error
+        except NotSeenYet as error:
+            print_warning(error.message)
+            after = obj
+        return _AppliedObject(manifest.written_as, self._objects_before.get(id(obj)), after)
+
+    def print_result(self, result: _AppliedObject) -> None:
+        name = _printed_name(result.after, result.written_as, self._output)
+        if self._output in ("json", "yaml"):
+            click.echo(dump(without_notes(result.after), self._output))
+        else:
+            click.echo(name if self._output else f"{name} {_what_happened(result.before, result.after)}{self.dry_run_note}")
+
+
+def _printed_name(obj: "Obj", written_as: str, output: str | None) -> str:
+    """Returns KIND/NAME. With `-o` that is the stored kind, because programs read `-o name`."""
+    from veil.client.kinds import of_object
+    from veil.manifest.kubernetes.shared_names import printed_kind
+
+    kind = "" if output else printed_kind(written_as)
+    return f"{kind or of_object(obj).singular}/{obj['metadata']['name']}"
+
+
+def _print_valid(manifests: "Sequence[GivenObject]", output: str | None) -> None:
+    for manifest in manifests:
+        name = _printed_name(manifest.obj, manifest.written_as, output)
+        if output in ("json", "yaml"):
+            click.echo(dump(manifest.obj, output))
+        else:
+            click.echo(name if output else f"{name} valid (dry run)")
 
 
 def _refuse_crowded(manifests: "Sequence[GivenObject]") -> None:
