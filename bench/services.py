@@ -18,8 +18,8 @@ import sys
 import tempfile
 import threading
 import time
-from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from collections.abc import AsyncIterator, Iterator, Sequence
+from contextlib import ExitStack, asynccontextmanager, contextmanager
 from dataclasses import asdict, dataclass
 from ipaddress import IPv4Network
 from pathlib import Path
@@ -267,17 +267,24 @@ def measure(nodes: Sequence[Node], address: str, options: argparse.Namespace) ->
     )
 
 
-async def run(directory: Path, ends: Sequence[Wire], options: argparse.Namespace) -> Costs:
-    nodes = [Node(directory / name, wire, name) for name, wire in zip(("client", "server"), ends, strict=True)]
+@asynccontextmanager
+async def attached(nodes: Sequence[Node]) -> AsyncIterator[None]:
+    """Gives each node's instance its network, and removes the networks afterwards."""
     try:
         for node in nodes:
             with node.wire.inside():
                 await node.attach()
-        return measure(nodes, connect(nodes), options)
+        yield
     finally:
         for node in nodes:
             with node.wire.inside():
                 await node.networks.clear()
+
+
+async def run(directory: Path, ends: Sequence[Wire], options: argparse.Namespace) -> Costs:
+    nodes = [Node(directory / name, wire, name) for name, wire in zip(("client", "server"), ends, strict=True)]
+    async with attached(nodes):
+        return measure(nodes, connect(nodes), options)
 
 
 def main() -> None:

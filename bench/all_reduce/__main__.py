@@ -19,7 +19,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from bench.mesh.wires import Wire, wires
-from bench.services import CLUSTER, DOOR, NAMESPACE, Node, cpu_s, processes, swallow, wait_for
+from bench.services import CLUSTER, DOOR, NAMESPACE, Node, attached, cpu_s, processes, swallow, wait_for
 from veil.services.pod_addresses import block_at
 from veil.services.state import ServiceAddress, Space
 from veil.services.tickets import give
@@ -123,17 +123,11 @@ def measure(nodes: Sequence[Node], directory: Path, options: argparse.Namespace)
 
 async def run(directory: Path, ends: Sequence[Wire], options: argparse.Namespace) -> Speeds:
     nodes = [Node(directory / f"node-{block}", wire, f"rank-{block}", block) for block, wire in enumerate(ends)]
-    try:
-        for node in nodes:
-            node.wire.limit(options.mbit)
-            with node.wire.inside():
-                await node.attach()
+    for wire in ends:
+        wire.limit(options.mbit)
+    async with attached(nodes):
         connect(nodes)
         return measure(nodes, directory, options)
-    finally:
-        for node in nodes:
-            with node.wire.inside():
-                await node.networks.clear()
 
 
 def main() -> None:
