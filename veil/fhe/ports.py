@@ -84,7 +84,7 @@ class Encryptor(Protocol):
         ...
 
     def check_pads(self, maker: bytes, content: bytes) -> tuple[bytes, ...]:
-        """Returns the pads of a batch that ``maker`` made. Takes a core for a quarter of a second. Raises CiphertextInvalid."""
+        """Returns the pads of a batch that ``maker`` made. Blocks. Raises CiphertextInvalid."""
         ...
 
     def difference(self, pad: Table, free: Figures, score: float | None, *, optimistic: bool = False) -> bytes:
