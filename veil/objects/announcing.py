@@ -1,7 +1,7 @@
-"""Tells other members that something is about to be written, so that they look at the chain in time.
+"""Notifies other members that something is about to be written, so that they poll the chain in time.
 
-A node that expects nothing looks at the chain twice a second. A node that is told looks at once, and often for some seconds. The
-nodes that act on the object are told again when its block is there. A lost announcement, or a member that does not know the
+A node that expects nothing polls the chain twice a second. A notified node polls at once, and then often for some seconds. The
+nodes that act on the object are notified again when its block is there. A lost announcement, or a member that does not know the
 protocol, costs half a second.
 """
 
@@ -51,8 +51,8 @@ class Announcing:
         """Announces that object ``object_id`` is about to change. Returns at once."""
         now = self._clock.monotonic_s()
         others = self._living_peers()
-        first = [peer for peer in self._concerned(object_id) if peer in others]
-        for peer in list(dict.fromkeys([*first, *others]))[:RECIPIENTS_MAX]:
+        concerned_peers = [peer for peer in self._concerned(object_id) if peer in others]
+        for peer in list(dict.fromkeys([*concerned_peers, *others]))[:RECIPIENTS_MAX]:
             if now - self._announced_s.get(peer, float("-inf")) >= ANNOUNCE_EVERY_S:
                 self._announced_s[peer] = now
                 self._send_soon(peer)

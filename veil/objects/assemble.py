@@ -52,9 +52,9 @@ def assemble(
     spec = without_list_defaults(
         envelope.kind, join(envelope, body, resources, (template.spec.get("template") if template else None))
     )
-    applied = record.spec if record else None
+    record_spec = record.spec if record else None
     withheld = _withheld_fields(envelope, spec, body, resources) + (["labels"] if envelope.annex else [])
-    return with_spec(row, envelope, spec, live, withheld=withheld, record=applied, resources=resources)
+    return with_spec(row, envelope, spec, live, withheld=withheld, record=record_spec, resources=resources)
 
 
 def with_spec(
@@ -67,29 +67,29 @@ def with_spec(
     record: Obj | None = None,
     resources: Resources | None = None,
 ) -> Obj:
-    """Returns the object of a projection's row whose spec is known. ``withheld``: what this node cannot read of it.
+    """Returns the object of a projection's row whose spec is known. ``withheld`` names the fields that this node cannot read.
 
     Notes, field managers and status are those of ``live``, unless that is another object of the same name.
     """
     uid = str(uuid.UUID(bytes=envelope.uid))
     if live is not None and live["metadata"].get("uid") != uid:
         live = None
-    local = {key: value for key, value in (live or {}).get("metadata", {}).items() if key not in ("labels", "generation")}
-    metadata: Obj = local | {"name": envelope.name, "uid": uid, "generation": row.generation}
+    local_fields = {key: value for key, value in (live or {}).get("metadata", {}).items() if key not in ("labels", "generation")}
+    metadata: Obj = local_fields | {"name": envelope.name, "uid": uid, "generation": row.generation}
     if envelope.kind != "Namespace":
         metadata["namespace"] = envelope.namespace
     if envelope.labels:
         metadata["labels"] = dict(envelope.labels)
-    own = {key: value for key, value in (metadata.get("annotations") or {}).items() if key == SHOWN_NOTES}
+    own_annotations = {key: value for key, value in (metadata.get("annotations") or {}).items() if key == SHOWN_NOTES}
     if withheld:
-        own[WITHHELD] = ",".join(withheld)
+        own_annotations[WITHHELD] = ",".join(withheld)
     if envelope.kind == "Workload":
-        own[TEMPLATE_GENERATION] = str(row.template_generation)
+        own_annotations[TEMPLATE_GENERATION] = str(row.template_generation)
     if envelope.steering.to_end and "template" in withheld:
-        own[TO_END] = "true"
+        own_annotations[TO_END] = "true"
     if resources is not None and not resources.written:
-        own[RESERVED_ONLY] = "true"
-    metadata = with_own_annotations(metadata, {"annotations": own})
+        own_annotations[RESERVED_ONLY] = "true"
+    metadata = with_own_annotations(metadata, {"annotations": own_annotations})
     obj: Obj = {"apiVersion": API_VERSION, "kind": envelope.kind, "metadata": metadata, "spec": spec}
     status = dict((live or {}).get("status") or {})
     if envelope.kind == "Namespace":

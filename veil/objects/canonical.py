@@ -1,7 +1,7 @@
-"""Brings a spec into the one form in which it is shown and compared: what means the same reads the same.
+"""Brings a spec into the one form in which it is shown and compared, so that specs with the same meaning are equal.
 
 Quantities are in their shortest form and defaults are filled in, but not inside lists: clients compare lists as a whole, so a
-default added to one of its items would look like a change to everybody who applies the same manifest again.
+default added to one of its items would look like a change to a client that applies the same manifest again.
 """
 
 from dataclasses import dataclass, replace
@@ -24,7 +24,7 @@ class Admitted:
 
     @classmethod
     def of(cls, obj: Obj) -> "Admitted":
-        """Takes ``obj``, which must be valid, apart for a write."""
+        """Splits ``obj``, which must be valid, into the parts of a write."""
         parts = split(obj)
         envelope = make_envelope(parts, uid=bytes(16), template=bytes(32) if parts.template is not None else b"")
         return cls(parts, without_list_defaults(parts.kind, join(envelope, parts.body, parts.resources, parts.template)))

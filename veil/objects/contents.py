@@ -1,4 +1,4 @@
-"""Fetches the parts of a workload that are not on the chain by its envelope's digests, and opens them where this node may."""
+"""Fetches the parts of a workload that are not on the chain, by the digests in its envelope. Opens them where this node may."""
 
 from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple
@@ -67,9 +67,9 @@ class Contents:
     async def name(self, envelope: Envelope, key: NameKey) -> SealedName:
         """Returns the name and labels that the envelope leaves out. Raises MeshUnavailable, Untrusted."""
         digest = Digest(envelope.steering.sealed_name)
-        if (known := (envelope.object_id, envelope.kind, digest, key)) not in self._names:
-            self._names[known] = open_name(await self.sealed_part(envelope, digest), envelope, key)
-        return self._names[known]
+        if (cache_key := (envelope.object_id, envelope.kind, digest, key)) not in self._names:
+            self._names[cache_key] = open_name(await self.sealed_part(envelope, digest), envelope, key)
+        return self._names[cache_key]
 
     async def resources(self, envelope: Envelope) -> Resources | None:
         """Returns the exact resources, where this node may read them; None elsewhere. Raises MeshUnavailable, Untrusted."""
@@ -159,7 +159,7 @@ class Contents:
         self.lendings += 1
 
     def lent_count(self, envelope: Envelope) -> int:
-        """Returns to how many of the envelope's sealed parts a home node has lent this node the key."""
+        """Returns how many of the envelope's sealed parts this node can open with a key that a home node has lent it."""
         parts = (envelope.resources, envelope.template)
         return sum(self._lent_key(self._part_id(envelope, Digest(digest))) is not None for digest in parts)
 

@@ -1,4 +1,4 @@
-"""Puts contents on other members before a transaction names them, so that a lost node does not take them with it.
+"""Copies contents (blobs) to other members before a transaction names them, so that they survive the loss of this node.
 
 This node remembers which members accepted a copy, so that it can add missing copies when absent members return.
 """
@@ -60,8 +60,7 @@ class Copies:
     async def keep(self, contents: Sequence[bytes], homes: Collection[PeerId]) -> list[Digest]:
         """Keeps ``contents`` here, on COPIES other members (if there are so many) and on every home node that is reached.
 
-        Returns their digests. Raises MeshUnavailable when there are others and none took them, though it was tried for
-        TRIED_FOR_S.
+        Returns their digests. Raises MeshUnavailable if there are other members and none accepted a copy within TRIED_FOR_S.
         """
         digests = await asyncio.gather(*map(self._mesh.put, contents))
         now = asyncio.get_running_loop().time
@@ -79,8 +78,8 @@ class Copies:
     async def _hand_out(self, digests: Sequence[Digest], homes: Collection[PeerId]) -> None:
         """Makes one attempt to hand the contents out. Raises MeshUnavailable."""
         others = self.receivers(homes)
-        wanted = max(min(COPIES, len(others)), sum(peer in homes for peer in others))
-        accepted, failures = await self._spread(digests, others, wanted)
+        wanted_copies = max(min(COPIES, len(others)), sum(peer in homes for peer in others))
+        accepted, failures = await self._spread(digests, others, wanted_copies)
         if others and not accepted:
             message = f"no other member accepted a copy: {failures[0].message}"
             if all(isinstance(failure, CopyRefused) for failure in failures):
@@ -91,11 +90,11 @@ class Copies:
         """Asks members which of ``digests`` they keep, where too few copies are known. After a restart none are known."""
         states = self._peer_states()
         living = [peer for peer, state in states.items() if state is PeerState.ALIVE]
-        enough, alive = min(COPIES, len(states)), set(living)
-        unsure = [digest for digest in digests if len(self._holders.get(digest, set()) & alive) < enough]
+        target_copies, alive = min(COPIES, len(states)), set(living)
+        to_check = [digest for digest in digests if len(self._holders.get(digest, set()) & alive) < target_copies]
         peers = self._homes_first(living, ())[:ASKED_MAX]
-        for first in range(0, len(unsure), KEPT_MAX):
-            question = encode(KeptContents(digests=tuple(unsure[first : first + KEPT_MAX])))
+        for start in range(0, len(to_check), KEPT_MAX):
+            question = encode(KeptContents(digests=tuple(to_check[start : start + KEPT_MAX])))
             await asyncio.gather(*(self._ask(peer, question) for peer in peers))
 
     async def _ask(self, peer: PeerId, question: bytes) -> None:
@@ -112,9 +111,11 @@ class Copies:
 
     def under_replicated(self, digests: Collection[Digest]) -> set[Digest]:
         """Returns the digests whose content has too few copies, or is not known to be on this node."""
-        living, enough = self._peers_and_target()
+        living, target_copies = self._peers_and_target()
         return {
-            digest for digest in digests if digest not in self._here or len(self._holders.get(digest, set()) & living) < enough
+            digest
+            for digest in digests
+            if digest not in self._here or len(self._holders.get(digest, set()) & living) < target_copies
         }
 
     def _peers_and_target(self) -> tuple[set[PeerId], int]:
@@ -123,20 +124,20 @@ class Copies:
         return {peer for peer, state in states.items() if state in (PeerState.ALIVE, PeerState.SUSPECT)}, min(COPIES, len(states))
 
     async def complete(self, digests: Collection[Digest], homes: Collection[PeerId]) -> bool:
-        """Pushes what too few members keep to others that are alive; returns True if all have their copies now.
+        """Pushes the contents that have too few copies to living members. Returns True if all have enough copies afterwards.
 
-        Members that are dead keep none. What this node lacks itself is fetched first.
+        Copies on dead members do not count. This node first fetches a content that it lacks itself.
         """
-        living, enough = self._peers_and_target()
+        living, target_copies = self._peers_and_target()
         is_complete = True
         for digest in digests:
-            missing = enough - len(self._holders.get(digest, set()) & living)
-            if missing <= 0 and digest in self._here:
+            missing_copies = target_copies - len(self._holders.get(digest, set()) & living)
+            if missing_copies <= 0 and digest in self._here:
                 continue
-            if await self._ensure_local(digest) and missing > 0:
+            if await self._ensure_local(digest) and missing_copies > 0:
                 candidates = [peer for peer in self._homes_first(living, homes) if peer not in self._holders.get(digest, ())]
-                missing -= (await self._spread([digest], candidates, missing))[0]
-            is_complete = is_complete and missing <= 0
+                missing_copies -= (await self._spread([digest], candidates, missing_copies))[0]
+            is_complete = is_complete and missing_copies <= 0
         return is_complete
 
     def forget(self, but: Collection[Digest]) -> None:
@@ -145,7 +146,7 @@ class Copies:
         self._here.intersection_update(but)
 
     def _peer_states(self) -> dict[PeerId, PeerState]:
-        """Leaves out small members, which keep no copies for others."""
+        """Returns the states of the other members. It leaves out small members, which keep no copies for others."""
         others = (member for member in self._mesh.members() if member.peer != self._mesh.peer_id)
         return {member.peer: member.state for member in others if not member.is_small}
 
@@ -162,7 +163,7 @@ class Copies:
         return True
 
     async def _spread(self, digests: Sequence[Digest], peers: Sequence[PeerId], wanted: int) -> tuple[int, list[Unavailable]]:
-        """Pushes to the first ``wanted`` of ``peers`` that take all of it; returns how many did, and why others failed."""
+        """Pushes until ``wanted`` of ``peers`` have accepted all contents. Returns how many did, and why others failed."""
         waiting, accepted, failures = list(peers), 0, []
         while waiting and accepted < wanted:
             batch, waiting = waiting[: wanted - accepted], waiting[wanted - accepted :]

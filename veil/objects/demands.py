@@ -1,8 +1,8 @@
 """A Demand object holds the encrypted figures of a workload for one key epoch, anchored beside it and outside its generation.
 
-A demand that is missing (a transaction that failed after the workload's, an epoch that came later) is made by a home node, which
-can read the figures: :meth:`Demands.complete`, level-triggered. For a later epoch it also names the workload's sealed parts,
-shared again to that epoch's committee: the workload's own generation stays as it is.
+A demand is missing if its transaction failed after the workload's, or if its epoch came later. A home node, which can read the
+figures, then makes it (:meth:`Demands.complete`, level-triggered). For a later epoch the demand also names the workload's sealed
+parts, shared again to that epoch's committee, so the workload's own generation stays as it is.
 """
 
 import asyncio
@@ -107,7 +107,7 @@ class Demands:
             log.info("the demand of the refused object %s stays on the chain: %s", envelope.object_id.hex(), error.message)
 
     async def remove(self, workload_id: ObjectId) -> None:
-        """Removes the demands of a deleted workload. One that cannot be removed stays, is of no use and is logged."""
+        """Removes the demands of a deleted workload. A demand that cannot be removed is logged, and stays unused."""
         for epoch in self._projection.epochs():
             row_id = demand_id(workload_id, epoch.epoch)
             row = self._projection.object(DEMAND, row_id)
@@ -126,18 +126,18 @@ class Demands:
         orphaned.
         """
         rows = [row for row in self._projection.objects(DEMAND) if not row.deleting and self._is_orphan(row)]
-        before, self._orphans = self._orphans, {(row.object_id, row.generation) for row in rows}
-        swept = 0
+        earlier_orphans, self._orphans = self._orphans, {(row.object_id, row.generation) for row in rows}
+        removed_count = 0
         for row in rows:
-            if (row.object_id, row.generation) in before:
+            if (row.object_id, row.generation) in earlier_orphans:
                 try:
                     await self._objects.delete_object(DEMAND, row.object_id, row.generation)
-                    swept += 1
+                    removed_count += 1
                 except (Refused, Unavailable) as error:
                     log.warning(
                         "the demand %s belongs to no workload, but stays on the chain: %s", row.object_id.hex(), error.message
                     )
-        return swept
+        return removed_count
 
     def _is_orphan(self, row: ObjectRow) -> bool:
         """True if the row is the demand of no workload, and this node acts for its namespace."""
@@ -150,13 +150,13 @@ class Demands:
         )
 
     async def complete(self, epochs: Sequence[EpochKeys], held: Iterable[Binding] = ()) -> int:
-        """Makes the demands that ``epochs`` (the active and the next) lack, where this node acts; returns how many.
+        """Makes the missing demands for ``epochs`` (the active and the next) that this node is responsible for. Returns how many.
 
         The acting home node makes them. With no home node alive, the node that runs a replica (``held``) does, if its operator
         may write in the namespace. A failure for one workload does not stop the others.
         """
         await self.sweep()
-        running = {
+        bindings = {
             (binding.object_id, binding.generation): binding for binding in held if binding.state == "bound" and binding.template
         }
         missing = [
@@ -168,7 +168,7 @@ class Demands:
             demand = None
             try:
                 async with slots:
-                    demand = await self._make(row, keys, running.get((row.object_id, row.template_generation)))
+                    demand = await self._make(row, keys, bindings.get((row.object_id, row.template_generation)))
             except VeilError as error:
                 _log_missing(row.object_id, keys.epoch, error)
             finally:
@@ -213,7 +213,7 @@ class Demands:
         return True
 
     async def _make(self, row: ObjectRow, keys: EpochKeys, binding: Binding | None) -> "_NewDemand | None":
-        """Makes one demand; returns None where nothing is missing, or another node acts."""
+        """Makes one demand. Returns None if it is not missing, or if another node is responsible for it."""
         envelope = decode(row.envelope, Envelope)
         existing = self.find(row.object_id, keys.epoch)
         if row.deleting or not envelope.resources or (existing is not None and existing.resources == envelope.resources):
@@ -225,10 +225,10 @@ class Demands:
             template=await self._fetch_part(envelope, envelope.template) if envelope.template else None,
             life=self._projection.life(row.object_id).name,
         )
-        acting = self._acting.among(parts.homes)
-        if acting == self._identity.peer_id:
+        acting_home = self._acting.among(parts.homes)
+        if acting_home == self._identity.peer_id:
             reshared = await reshare_as_home(parts, keys, self._identity)
-        elif acting is None and binding is not None:
+        elif acting_home is None and binding is not None:
             reshared = await reseal_as_winner(parts, keys, binding)
         else:
             return None
@@ -241,7 +241,7 @@ class Demands:
             shared_resources=reshared.digest_of("resources"),
             shared_template=reshared.digest_of("template"),
         )
-        return _NewDemand(demand, replaces=acting is not None)
+        return _NewDemand(demand, replaces=acting_home is not None)
 
     async def _fetch_part(self, envelope: Envelope, digest: bytes) -> SealedPart:
         return part_of(await self._mesh.get(Digest(digest)), envelope.object_id)

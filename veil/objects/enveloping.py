@@ -28,7 +28,7 @@ SALT_BYTES = 16
 
 
 class Enveloping:
-    """Keeps what later versions wrote into an envelope, and chooses the form by the cluster's policy."""
+    """Chooses an envelope's form by the cluster's policy, and preserves the fields that newer releases wrote into it."""
 
     def __init__(self, projection: Projection, mesh: Mesh, random: Random) -> None:
         self._projection = projection
@@ -41,7 +41,10 @@ class Enveloping:
         return reads_extensible(self._projection.policy())
 
     def check(self, wanted: Admitted, live: Obj | None) -> None:
-        """Raises ManifestInvalid for what the cluster's form has no room for, MeshUnavailable if a write would lose lists."""
+        """Raises ManifestInvalid if the cluster's envelope form cannot hold the object.
+
+        Raises MeshUnavailable if this node lacks the annex, because a write would lose the lists in it.
+        """
         parts = wanted.parts
         if "labels" in withheld_from(live):
             raise MeshUnavailable(
@@ -57,8 +60,8 @@ class Enveloping:
             self._require(compatibility.NAMED_ORGANISATIONS, organisations.FIELD)
         if is_once(obj):
             self._require(compatibility.SINGLE_RUNS, "once")
-        if gained := rules_gained(obj, live):
-            self._require(compatibility.PLACEMENT_RULES, " and ".join(gained))
+        if new_rules := rules_gained(obj, live):
+            self._require(compatibility.PLACEMENT_RULES, " and ".join(new_rules))
         work = wanted.spec["workload"]["spec"] if parts.kind == "CronJob" else wanted.spec
         if work.get("everyNode") and is_to_end(work):
             self._require(compatibility.EVERY_NODE_WORK, "everyNode for work that ends")
@@ -86,8 +89,8 @@ class Enveloping:
         node = next((peer for peer in self._projection.members() if is_at(claim.steering.place(0), peer)), None)
         if node is None or not (self.extensible or claim.steering.origin):
             return claim
-        sized = replace(claim, steering=replace(claim.steering, size=sealed_size(node, size_bytes)))
-        return sized if _fits(sized) else claim
+        sized_claim = replace(claim, steering=replace(claim.steering, size=sealed_size(node, size_bytes)))
+        return sized_claim if _fits(sized_claim) else claim
 
     def _carries_once(self, envelope: Envelope) -> bool:
         """True if the envelope may have ``once``. The record of the work's end has priority if only one of them fits."""
@@ -97,7 +100,7 @@ class Enveloping:
     async def write(self, envelope: Envelope, before: Envelope | None) -> WrittenEnvelope:
         """Returns the bytes of ``envelope``, which follows ``before``. Raises InvalidInput, MeshUnavailable, Untrusted.
 
-        An annex whose lists are the same stays the same content, so that a change of replicas makes no node wait for a new one.
+        If the annex's lists are unchanged, its blob is reused, so that no node waits for a new one after a change of replicas.
         A claim with an origin is extensible in every cluster, because no older node is meant to read it.
         """
         steering = envelope.steering

@@ -31,7 +31,7 @@ class Namespaces:
         return self._projection.namespace(namespace_id(name)).homes
 
     def check(self, spec: Obj) -> None:
-        """Raises ConfigInvalid for a home node that the registry would not take."""
+        """Raises ConfigInvalid for a home node that the registry would not accept."""
         registered = {row.peer for row in self._projection.nodes() if row.status != "Gone"}
         if unknown := [peer for peer in _homes(spec) if peer not in registered]:
             raise ConfigInvalid(
@@ -47,9 +47,9 @@ class Namespaces:
         namespace = namespace_id(name)
         if (homes := _homes(spec)) != self.homes(name):
             await self._chain.set_home_peers(namespace, homes)
-        wanted = _rights(spec)
-        for account in sorted(wanted.keys() | _rights(before).keys()):
-            rights = wanted.get(account, Right.NONE)
+        wanted_rights = _rights(spec)
+        for account in sorted(wanted_rights.keys() | _rights(before).keys()):
+            rights = wanted_rights.get(account, Right.NONE)
             if account != self._chain.operator and await self._chain.rights_of(namespace, account) != rights:
                 await self._chain.set_access(namespace, account, rights)
 

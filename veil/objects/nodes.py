@@ -1,6 +1,6 @@
-"""Shows a Node as this node sees it: what the registry says, whether SWIM holds it alive, and what it says of itself.
+"""Shows a Node as this node sees it: what the registry says, whether SWIM considers it alive, and what it reports itself.
 
-It shows no figures.
+It shows no figures of the node's resources.
 """
 
 from veil.identity import peer_id_text
@@ -15,7 +15,7 @@ _REACHABLE: dict[PeerState | None, tuple[str, str]] = {
     PeerState.SUSPECT: ("Unknown", "SwimSuspect"),
 }
 SEEN_BY_ALL = frozenset({"Reachable", "Eligible", "Dialled"})
-"""Conditions that a node also shows of others. A Node with any other condition is the node itself."""
+"""A node shows these conditions for other nodes too. A Node with any other condition is the node itself."""
 
 _DIALLED = {"ByPeers": "True", "BySome": "True", "NotTried": "Unknown"}
 
@@ -23,7 +23,7 @@ _DIALLED = {"ByPeers": "True", "BySome": "True", "NotTried": "Unknown"}
 def node_object(row: NodeRow, member: Member | None, live: Obj | None, *, own: bool, cluster: ClusterId) -> Obj:
     """Returns the Node object of a registry row.
 
-    ``live`` is what is shown now. With ``own`` it is this node, which writes most of its conditions elsewhere.
+    ``live`` is the stored Node. ``own`` says that the row is this node's, which writes most of its conditions elsewhere.
     """
     metadata = dict((live or {}).get("metadata", {})) | {"name": row.name, "labels": dict(row.labels)}
     status = dict((live or {}).get("status", {}))
@@ -35,7 +35,7 @@ def node_object(row: NodeRow, member: Member | None, live: Obj | None, *, own: b
         status["policy"] = presence.agreed.hex() if isinstance(presence, PresenceOfOneWhoAgrees) else ""
         if not own:
             observed["Dialled"] = (_DIALLED.get(presence.dialled, "False"), presence.dialled, "as the node reports")
-    # Each keeps its place, or this writer and the node's checks would reorder them in turn, without end.
+    # Each condition keeps its position, or this writer and the node's checks would reorder them in turn, without end.
     conditions = {entry["type"]: entry for entry in status.get("conditions", [])}
     for kind, (value, reason, message) in observed.items():
         conditions[kind] = {"type": kind, "status": value, "reason": reason, "message": message}

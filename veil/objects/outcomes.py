@@ -1,4 +1,4 @@
-"""Says what a failed write has left behind, and names the object: not stored, perhaps stored, or stored and not seen.
+"""Rewords the errors of a failed write: they name the object, and say if it is not stored, perhaps stored, or not read back yet.
 
 A component's own error says only what was slow or unreachable. A user who applied a hundred objects has to know what became of
 each.
@@ -30,7 +30,7 @@ def before_sending(subject: str) -> Iterator[None]:
 
 @contextmanager
 def while_sending(subject: str, verb: str = "stored") -> Iterator[None]:
-    """Adds the fate of ``subject`` to errors from a block that sends its transactions and waits for them.
+    """Adds what became of ``subject`` to the errors from a block that sends its transactions and waits for them.
 
     A transaction that is late may still be mined.
     """

@@ -26,7 +26,7 @@ _ANCHORED = frozenset(KINDS[kind] for kind in ANCHORED_KINDS)
 
 
 class OutdatedContents:
-    """Counts the references to each content as the chain changes. :meth:`sync` drops the contents that have none."""
+    """Counts the references to each content as the chain changes. :meth:`sync` drops those that have had none for KEPT_S."""
 
     def __init__(self, mesh: Mesh, projection: Projection, clock: Clock) -> None:
         self._mesh = mesh
@@ -55,10 +55,10 @@ class OutdatedContents:
     def _set_references(self, referrer: Key | None, envelopes: Iterable[Envelope | None]) -> None:
         references: dict[Digest, ObjectId] = {}
         for envelope in filter(None, envelopes):
-            sealed = (envelope.resources, envelope.template) if envelope.kind in HOMES_KINDS else ()
+            sealed_digests = (envelope.resources, envelope.template) if envelope.kind in HOMES_KINDS else ()
             references |= {
                 Digest(digest): envelope.object_id
-                for digest in (*sealed, envelope.annex, *envelope.steering.sealed_parts)
+                for digest in (*sealed_digests, envelope.annex, *envelope.steering.sealed_parts)
                 if digest
             }
         for digest in references:

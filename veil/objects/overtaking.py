@@ -14,7 +14,7 @@ TRIES_MAX = 8
 
 PAUSE_S = 0.2
 PAUSE_MAX_S = 2.0
-"""The node needs a moment to read what the other writer wrote."""
+"""The longest pause between two tries. The node needs a moment to read what the other writer wrote."""
 
 T = TypeVar("T")
 

@@ -1,8 +1,9 @@
-"""Makes and opens demands in epochs where they are differences under pads, as telemetry is (docs/internals/pads.md).
+"""Makes and opens demands in the epochs that use pads, where a demand is a difference from a pad (docs/internals/pads.md).
 
-A home node takes one of its own pads, which committee members have checked and vouched for, and says in clear by how much its
-demand differs. So a member knows that the demand's author knows the ciphertext's content, and that no decision can reveal
-anything about the key. A replica's winner gets the pad's seed with the figures, and checks that the demand matches them.
+Telemetry is sent in the same way. A home node takes one of its own pads, which committee members have checked and vouched for,
+and publishes by how much its demand differs from it. So a member knows that the demand's author knows the ciphertext's content,
+and that no decision can reveal anything about the key. A replica's winner gets the pad's seed with the figures, and checks that
+the demand matches them.
 """
 
 import hashlib
@@ -65,15 +66,15 @@ async def make_padded(
     resources: Resources, object_id: ObjectId, part: Digest, key: Secret, encryptor: Encryptor, pads: DemandPads
 ) -> bytes:
     """Returns the vector of a Demand. Raises LimitExceeded, FheUnavailable."""
-    proven = await pads.take(encryptor.epoch)
+    proven_pad = await pads.take(encryptor.epoch)
     demand = PaddedDemand(
         object_id=object_id,
         resources=part,
-        pad=proven.pad,
-        path=proven.path,
-        vouchers=proven.vouchers,
-        difference=encryptor.ask(proven.table, resources.total()),
-        seed=_xor_mask(proven.seed, proven.pad, key),
+        pad=proven_pad.pad,
+        path=proven_pad.path,
+        vouchers=proven_pad.vouchers,
+        difference=encryptor.ask(proven_pad.table, resources.total()),
+        seed=_xor_mask(proven_pad.seed, proven_pad.pad, key),
     )
     return encode(pads.sign(demand))
 
@@ -84,17 +85,17 @@ def open_padded(demand: Demand, cluster: ClusterId, committee: Sequence[PeerId],
     Raises SignatureInvalid, WireInvalid or CiphertextInvalid, unless the demand belongs to this workload and a quorum of members
     vouches for its pad.
     """
-    signed = decode(demand.vector, Signed)
-    padded = open_signed(signed, cluster, PaddedDemand)
-    if (padded.object_id, padded.resources) != (demand.object_id, demand.resources):
+    signed_demand = decode(demand.vector, Signed)
+    padded_demand = open_signed(signed_demand, cluster, PaddedDemand)
+    if (padded_demand.object_id, padded_demand.resources) != (demand.object_id, demand.resources):
         raise SignatureInvalid("the demand was made for another workload, or for other resources")
-    voucher = PadsVoucher(maker=signed.signer, root=led_to(sha256(padded.pad), padded.path))
-    members = [member for member, _ in padded.vouchers]
+    voucher = PadsVoucher(maker=signed_demand.signer, root=led_to(sha256(padded_demand.pad), padded_demand.path))
+    members = [member for member, _ in padded_demand.vouchers]
     if len(members) < threshold or members != sorted(set(members)) or not 1 <= members[0] <= members[-1] <= len(committee):
         raise SignatureInvalid("too few committee members vouch for the pad of a demand")
-    for member, signature in padded.vouchers:
+    for member, signature in padded_demand.vouchers:
         verify_signature(signature, cluster, voucher, by=PeerId(committee[member - 1]))
-    return encryptor.add(padded.pad, padded.difference)
+    return encryptor.add(padded_demand.pad, padded_demand.difference)
 
 
 def matches_resources(demand: Demand, resources: Resources, encryptor: Encryptor, key: Secret) -> bool:
@@ -102,10 +103,10 @@ def matches_resources(demand: Demand, resources: Resources, encryptor: Encryptor
 
     It takes a millisecond or two.
     """
-    padded = decode(decode(demand.vector, Signed).body, PaddedDemand)
-    pad, table = encryptor.remake_pad(_xor_mask(padded.seed, padded.pad, key))
+    padded_demand = decode(decode(demand.vector, Signed).body, PaddedDemand)
+    pad, table = encryptor.remake_pad(_xor_mask(padded_demand.seed, padded_demand.pad, key))
     try:
-        return pad == padded.pad and encryptor.ask(table, resources.total()) == padded.difference
+        return pad == padded_demand.pad and encryptor.ask(table, resources.total()) == padded_demand.difference
     except LimitExceeded:
         return False
 

@@ -1,6 +1,6 @@
 """Shows the placement log as objects: one Placement for each leaf.
 
-A leaf says nothing to those who do not know its salt. Pure.
+A leaf reveals nothing without its salt. Pure.
 """
 
 from veil.objects.assemble import API_VERSION
@@ -10,7 +10,10 @@ from veil.wire.placement.rounds import LeafBatch
 
 
 def placements(row: LogRow, batch: LeafBatch | None) -> list[Obj]:
-    """Returns the Placements of one append; one without a leaf if no reachable node has its ``batch`` (content ``row.data``)."""
+    """Returns the Placements of one append to the log.
+
+    ``batch`` is the content ``row.data``. If it is None, the result is a single Placement without a leaf.
+    """
     leaves: list[bytes] = list(batch.leaves) if batch else [b""]
     return [_placement(row, index, leaf, known=batch is not None) for index, leaf in enumerate(leaves)]
 

@@ -19,10 +19,10 @@ _SEALED = {
     "size": "size",
     "sealed_key": "the key to the names",
 }
-"""What these fields stand for. Their values are ciphertexts, or digests of ciphertexts."""
+"""Maps each sealed field to what it stands for. The fields' values are ciphertexts, or digests of ciphertexts."""
 
 _MEANINGLESS = ("uid", "object_id", "salt", "body", "annex", "name_key")
-"""These are random, or digests of what the view shows."""
+"""The view leaves these fields out: they are random, or digests of what it shows anyway."""
 
 _ON_CHAIN = {
     name for row in PUBLIC_FIELDS if (row.readers, row.occasion) == (Party.READER, Occasion.ALWAYS) for name in row.stored
@@ -32,17 +32,17 @@ _ON_CHAIN = {
 def read_public(data: bytes, contents: Mapping[Digest, bytes]) -> Obj:
     """Returns what the ``chain`` shows of an envelope's object, what ``members`` read besides, and which parts are ``sealed``."""
     envelope = decode(data, Envelope)
-    chain = _given_fields(envelope)
-    chain |= _given_fields(chain.pop("steering")) if "steering" in chain else {}
-    members = _given_fields(decode(contents[Digest(envelope.annex)], Annex)) if envelope.annex else {}
+    chain_fields = _non_default_fields(envelope)
+    chain_fields |= _non_default_fields(chain_fields.pop("steering")) if "steering" in chain_fields else {}
+    member_fields = _non_default_fields(decode(contents[Digest(envelope.annex)], Annex)) if envelope.annex else {}
     if envelope.body:
-        members |= decode(contents[Digest(envelope.body)], Body, max_bytes=BODY_MAX_BYTES).spec
-    words = _SEALED if envelope.kind == "Workload" else _SEALED | {"template": "contents", "resources": "applied objects"}
+        member_fields |= decode(contents[Digest(envelope.body)], Body, max_bytes=BODY_MAX_BYTES).spec
+    descriptions = _SEALED if envelope.kind == "Workload" else _SEALED | {"template": "contents", "resources": "applied objects"}
     if envelope.kind == "Namespace":  # the registry gets its home nodes and rights by transactions of their own
-        chain |= {name: members.pop(name) for name in list(members) if name in _ON_CHAIN - {"labels"}}
-        words |= {"sealed_name": "labels"}
-    sealed = [word for name, word in words.items() if chain.pop(name, None)]
-    return {"chain": _shown_fields(chain), "members": _shown_fields(members), "sealed": sealed}
+        chain_fields |= {name: member_fields.pop(name) for name in list(member_fields) if name in _ON_CHAIN - {"labels"}}
+        descriptions |= {"sealed_name": "labels"}
+    sealed = [description for name, description in descriptions.items() if chain_fields.pop(name, None)]
+    return {"chain": _fields_as_json(chain_fields), "members": _fields_as_json(member_fields), "sealed": sealed}
 
 
 def shown_name(field: str) -> str:
@@ -51,18 +51,18 @@ def shown_name(field: str) -> str:
     return first + "".join("Seconds" if word == "s" else word.title() for word in rest)
 
 
-def _given_fields(message: Struct) -> Obj:
+def _non_default_fields(message: Struct) -> Obj:
     values = ((field, getattr(message, field.name)) for field in structs.fields(message))
     return {field.name: value for field, value in values if value not in (field.default, {}, "")}
 
 
-def _shown_fields(fields: Obj) -> Obj:
+def _fields_as_json(fields: Obj) -> Obj:
     return {shown_name(name): _as_json(value) for name, value in fields.items() if name not in _MEANINGLESS}
 
 
 def _as_json(value: Any) -> Any:
     if isinstance(value, Struct):
-        return _shown_fields(_given_fields(value))
+        return _fields_as_json(_non_default_fields(value))
     if isinstance(value, dict):
         return {key: _as_json(item) for key, item in value.items()}
     if isinstance(value, tuple | list):

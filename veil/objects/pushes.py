@@ -14,7 +14,10 @@ from veil.mesh.ports import Mesh
 from veil.types import Digest, PeerId
 
 AT_ONCE = 8
-"""How many contents may go to one member at once: half of what two nodes exchange at a time, so that others get through."""
+"""How many contents may go to one member at once.
+
+That is half of what two nodes exchange at a time, so that other traffic gets through.
+"""
 
 SILENCE_MAX_S = 10.0
 """How long a member may complete no push before all pushes to it fail."""
@@ -32,7 +35,7 @@ class Pushes:
         self._deadlines: defaultdict[PeerId, set[Deadline]] = defaultdict(set)
         """The time limits of the pushes that are on their way to each member."""
         self._given_up_s: dict[PeerId, float] = {}
-        """When each member was last given up, by the event loop's clock."""
+        """When this node last gave up on each member, by the event loop's clock."""
 
     async def push(self, digest: Digest, peer: PeerId) -> None:
         """Sends a local content to ``peer``, which keeps it.
@@ -44,19 +47,19 @@ class Pushes:
         async with self._slots[peer]:
             if self._given_up_s.get(peer, queued_s) > queued_s:
                 raise _silence_error(peer)
-            running = self._deadlines[peer]
+            running_deadlines = self._deadlines[peer]
             try:
                 async with Deadline(SILENCE_MAX_S) as deadline:
-                    running.add(deadline)
+                    running_deadlines.add(deadline)
                     try:
                         await self._mesh.push(digest, peer, deadline_s=PUSH_MAX_S)
                     finally:
-                        running.discard(deadline)
+                        running_deadlines.discard(deadline)
             except TimeoutError as error:
                 self._given_up_s[peer] = now()
                 raise _silence_error(peer) from error
             self._given_up_s.pop(peer, None)
-            for other in running:
+            for other in running_deadlines:
                 other.renew()
 
 

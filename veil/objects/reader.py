@@ -58,10 +58,10 @@ PLACEMENTS_SHOWN = 64
 """How many appends of one shard the API shows; all of them are on the chain."""
 
 FETCHES_AT_ONCE = 64
-"""How many objects have their parts fetched at a time and are written together: a missing part holds up no more than these."""
+"""How many objects the reader fetches and stores as one batch. A missing part delays no more objects than these."""
 
 LOOK_AGAIN_S = 10.0
-"""How often the reader looks at what changes without an event: a claim's data is held for a time, and contents arrive."""
+"""How often the reader checks what changes without an event: a deleted claim's data expires, and contents arrive."""
 
 _KIND_NAMES = {KINDS[kind]: kind for kind in ANCHORED_KINDS}
 
@@ -89,8 +89,8 @@ class _Parts(NamedTuple):
 class ChainReader:
     """Keeps the object store's chain-held kinds equal to the projection.
 
-    :meth:`sync` and :meth:`sync_placements` are level-triggered. They are apart because controllers wait for objects, and nothing
-    waits for Placements.
+    :meth:`sync` and :meth:`sync_placements` are level-triggered. They are separate because controllers wait for objects, and
+    nothing waits for Placements.
     """
 
     def __init__(
@@ -103,15 +103,15 @@ class ChainReader:
         self._mesh = mesh
         self._done: dict[Key, tuple[Version, bool]] = {}
         self._due: dict[Key, None] = {}
-        """The objects that may not be shown as the chain has them, the oldest change first."""
-        self._stored: dict[Key, tuple[str, str]] = {}
-        """Namespace and name of each object in the store."""
+        """The due objects: those whose stored form may differ from the chain's. The oldest change comes first."""
+        self._stored_names: dict[Key, tuple[str, str]] = {}
+        """The namespace and name of each object in the store."""
         self._annex_of: dict[Key, bytes] = {}
         self._annex_uses = Counter[bytes]()
         self._placements: dict[Append, bool] = {}
         """The appends that are shown, and for each whether its leaves are known."""
-        self._new_s: dict[Append, float] = {}
-        """Until when each append that has just come counts as new."""
+        self._new_until_s: dict[Append, float] = {}
+        """Until when each recent append counts as new."""
         self._batches_again_s = 0.0
         self._nodes: dict[str, tuple[NodeRow, Member | None]] = {}
         """The registry rows and mesh members from which the shown Nodes were made."""
@@ -140,7 +140,7 @@ class ChainReader:
         """
         now_s, revision = asyncio.get_running_loop().time(), self._projection.revision
         is_periodic = now_s >= self._look_again_s
-        self._add_dependents(is_periodic=is_periodic)
+        self._mark_dependents_due(is_periodic=is_periodic)
         with self._store.batch():
             self._remove_absent()
             self._sync_nodes()
@@ -171,14 +171,14 @@ class ChainReader:
             key = (KINDS[kind], object_of(event.object))
             self._due[key] = None
             if event.type != "DELETED":
-                self._stored[key] = name
+                self._stored_names[key] = name
                 if public_name(event.object) != name[1]:
                     self._projection.names.learn(key[1], name[1])
             else:
-                self._stored.pop(key, None)
+                self._stored_names.pop(key, None)
 
-    def _add_dependents(self, *, is_periodic: bool) -> None:
-        """Makes those objects due whose :meth:`_version` can have changed while their rows have not."""
+    def _mark_dependents_due(self, *, is_periodic: bool) -> None:
+        """Marks the objects as due whose :meth:`_version` may have changed although their rows have not."""
         revision, lendings = self._projection.revision_of(NAMESPACES, NODES, DELETED), self._contents.lendings
         lent_as_of = (lendings, self._projection.revision_of(LIVES) if lendings else 0, self._projection.names.revision)
         kinds = ("Namespace", CLAIM) if is_periodic or revision != self._context_revision else ()
@@ -197,7 +197,7 @@ class ChainReader:
         return (row, envelope) if (envelope := envelope_of(row)) is not None and not envelope.pool else None
 
     def _forget_earlier_lives(self) -> None:
-        """Removes the objects of namespaces that were deleted and created again.
+        """Removes the stored objects of a namespace that was deleted and has been created again.
 
         This cannot wait, because the new owner may read at once.
         """
@@ -222,7 +222,7 @@ class ChainReader:
             self._note_annex(key, envelope.annex if envelope else b"")
             if row is not None:
                 continue
-            if (name := self._stored.get(key)) is not None:
+            if (name := self._stored_names.get(key)) is not None:
                 self._store.delete(kind, *name)
                 if kind == "Workload":
                     revisions.forget(self._store, *name)
@@ -233,35 +233,35 @@ class ChainReader:
 
     def _note_annex(self, key: Key, digest: bytes) -> None:
         """Records which annex an object names (empty for none), and forgets an annex that no object names."""
-        before = self._annex_of.pop(key, None)
+        previous_digest = self._annex_of.pop(key, None)
         if digest:
             self._annex_of[key] = digest
             self._annex_uses[digest] += 1
-        if before is not None:
-            self._annex_uses[before] -= 1
-            if not self._annex_uses[before]:
-                del self._annex_uses[before]
-                self._projection.annexes.pop(before, None)
+        if previous_digest is not None:
+            self._annex_uses[previous_digest] -= 1
+            if not self._annex_uses[previous_digest]:
+                del self._annex_uses[previous_digest]
+                self._projection.annexes.pop(previous_digest, None)
 
     async def _sync_objects(self) -> None:
         """Fetches and stores the due objects. New ones go first, so that missing parts of others do not delay them."""
-        todo = []
+        outdated = []
         for row, envelope in filter(None, map(self._find_visible, [*self._due])):
             self._note_annex((row.kind, row.object_id), envelope.annex)
             if self._is_done(row, envelope):
                 del self._due[row.kind, row.object_id]
             else:
-                todo.append((row, envelope))
-        todo.sort(key=lambda pair: ((pair[0].kind, pair[0].object_id) in self._done, ANCHORED_KINDS.index(pair[1].kind)))
+                outdated.append((row, envelope))
+        outdated.sort(key=lambda pair: ((pair[0].kind, pair[0].object_id) in self._done, ANCHORED_KINDS.index(pair[1].kind)))
         self.incomplete = 0
-        for first in range(0, len(todo), FETCHES_AT_ONCE):
-            chunk = todo[first : first + FETCHES_AT_ONCE]
-            keys_as_of = self._projection.names.revision
-            fetched = await asyncio.gather(*(self._fetch(row, envelope) for row, envelope in chunk))
-            if keys_as_of != self._projection.names.revision:
+        for start in range(0, len(outdated), FETCHES_AT_ONCE):
+            chunk = outdated[start : start + FETCHES_AT_ONCE]
+            keys_revision = self._projection.names.revision
+            fetched_parts = await asyncio.gather(*(self._fetch(row, envelope) for row, envelope in chunk))
+            if keys_revision != self._projection.names.revision:
                 return  # all stay due, and the change of keys wakes the reader again
             with self._store.batch():
-                for parts in fetched:
+                for parts in fetched_parts:
                     self._put(parts)
 
     def _is_done(self, row: ObjectRow, envelope: Envelope) -> bool:
@@ -270,10 +270,10 @@ class ChainReader:
 
     def _version(self, row: ObjectRow, envelope: Envelope) -> Version:
         """Returns a value that changes exactly when the shown object has to be made again."""
-        lent, missing_annex = self._contents.lent_count(envelope), self._projection.with_annex(envelope).annex
+        lent_count, missing_annex = self._contents.lent_count(envelope), self._projection.with_annex(envelope).annex
         is_held = envelope.kind == CLAIM and held_claim(self._projection, envelope.namespace, envelope.name) is not None
-        keys = lent, self._contents.may_be_home(envelope), self._name_key(envelope) is not None
-        return (row.generation, row.template_generation, row.envelope, *keys, missing_annex, is_held, *self._homes(row))
+        key_state = lent_count, self._contents.may_be_home(envelope), self._name_key(envelope) is not None
+        return (row.generation, row.template_generation, row.envelope, *key_state, missing_annex, is_held, *self._homes(row))
 
     def _name_key(self, envelope: Envelope) -> NameKey | None:
         return self._projection.names.key(namespace_of(envelope.object_id)) if envelope.steering.sealed_name else None
@@ -285,7 +285,10 @@ class ChainReader:
         return [peer_id_text(peer) for peer in self._projection.namespace(namespace_of(row.object_id)).homes]
 
     async def _fetch(self, row: ObjectRow, envelope: Envelope) -> _Parts:
-        """Fetches an object's parts. Without its name the sealed ones stay closed, so that no loop of a home node acts on it."""
+        """Fetches an object's parts.
+
+        The sealed parts stay closed while the object's hidden name is unknown, so that no loop of a home node acts on it.
+        """
         body, resources, template, record, notes = None, None, None, None, None
         name, has_labels = await self._fetch_name(envelope)
         complete = has_labels
@@ -334,7 +337,7 @@ class ChainReader:
         live = stored if stored is not None and stored["metadata"]["name"] == name else None
         template = parts.template
         if not parts.complete and parts.record is None and "units" in ((live or {}).get("status") or {}):
-            template = None  # a sync by the GitSource's old record would run hooks again
+            template = None  # a sync with the GitSource's old record would run hooks again
         try:
             obj = assemble(row, envelope, parts.body, parts.resources, live, template, parts.record)
             require_readable(obj)
@@ -369,7 +372,7 @@ class ChainReader:
     # nodes
 
     def _node_changed(self, event: WatchEvent) -> None:
-        """Makes a Node due that another part has written, because the registry's values take precedence."""
+        """Has a Node rebuilt after another component has written it, because the registry's values take precedence."""
         self._nodes.pop(event.object["metadata"]["name"], None)
         self._nodes_as_of = ()
 
@@ -395,24 +398,24 @@ class ChainReader:
     # what the cluster has agreed on
 
     async def _sync_agreed(self) -> None:
-        """Updates the key epochs and the policy. Their contents appear once another part of the node has fetched them."""
-        images, rows, phases = self._projection.images(), self._projection.epochs(), self._phases()
+        """Updates the key epochs and the policy. Their contents appear once another component of the node has fetched them."""
+        images, rows, phases = self._projection.images(), self._projection.epochs(), self._epoch_phases()
         policy = self._projection.policy()
         if (sources := (images, rows, policy)) == self._agreed_sources:
             return
         contents = [await self._read_epoch(row.digest) for row in rows]
         epochs = [key_epoch(row.epoch, phases[row.epoch], content) for row, content in zip(rows, contents, strict=True)]
-        allowed = await self._read_content(images.images, ImageList) if images is not None else None
+        allowed_images = await self._read_content(images.images, ImageList) if images is not None else None
         with self._store.batch():
-            for obj in (*epochs, cluster_policy(policy, allowed, images.root if images else EVERY_IMAGE)):
+            for obj in (*epochs, cluster_policy(policy, allowed_images, images.root if images else EVERY_IMAGE)):
                 self._store.put(obj)
             for name in {obj["metadata"]["name"] for obj in self._store.list("KeyEpoch")}:
                 if name not in {obj["metadata"]["name"] for obj in epochs}:
                     self._store.delete("KeyEpoch", "", name)
-        is_complete = all(contents) and (images is None or allowed is not None)
+        is_complete = all(contents) and (images is None or allowed_images is not None)
         self._agreed_sources = sources if is_complete else ()
 
-    def _phases(self) -> dict[int, str]:
+    def _epoch_phases(self) -> dict[int, str]:
         active, upcoming = self._projection.active_epoch(), self._projection.next_epoch()
         phases = {row.epoch: phase for row, phase in ((active, "Active"), (upcoming, "Next")) if row is not None}
         return {row.epoch: phases.get(row.epoch, "Later" if row.active else "Retired") for row in self._projection.epochs()}
@@ -442,27 +445,30 @@ class ChainReader:
     # placements
 
     async def sync_placements(self) -> None:
-        """Shows the newest appends of each shard; their leaves once this node keeps the batch (as coordinator or winner).
+        """Shows the newest appends of each shard, with their leaves if this node has the batch (as coordinator or winner).
 
-        Most batches never come here. So each call looks for those of new appends, and for the others every LOOK_AGAIN_S.
+        Most batches never reach this node. So each call looks for the batches of new appends, and for the others every
+        LOOK_AGAIN_S.
         """
         now_s = asyncio.get_running_loop().time()
-        is_thorough = now_s >= self._batches_again_s
+        checks_all = now_s >= self._batches_again_s
         newest = (row for shard in range(SHARDS) for row in self._projection.newest_appends(shard, PLACEMENTS_SHOWN))
         rows = {_append_key(row): row for row in newest}
-        self._new_s = {key: until_s for key, until_s in self._new_s.items() if now_s < until_s}
-        self._new_s |= dict.fromkeys(rows.keys() - self._placements.keys(), now_s + LOOK_AGAIN_S)
-        lacking = [row for key, row in rows.items() if not self._placements.get(key) and (is_thorough or key in self._new_s)]
-        batches = [(row, await self._read_content(row.data, LeafBatch)) for row in lacking]
+        self._new_until_s = {key: until_s for key, until_s in self._new_until_s.items() if now_s < until_s}
+        self._new_until_s |= dict.fromkeys(rows.keys() - self._placements.keys(), now_s + LOOK_AGAIN_S)
+        without_leaves = [
+            row for key, row in rows.items() if not self._placements.get(key) and (checks_all or key in self._new_until_s)
+        ]
+        batches = [(row, await self._read_content(row.data, LeafBatch)) for row in without_leaves]
         with self._store.batch(hurried=False):
             for row, batch in batches:
                 self._show_append(row, batch)
-            if is_thorough or self._placements.keys() != rows.keys():
-                self._keep_only(rows.keys())
-        if is_thorough:
+            if checks_all or self._placements.keys() != rows.keys():
+                self._keep_only_appends(rows.keys())
+        if checks_all:
             self._batches_again_s = now_s + LOOK_AGAIN_S
 
-    def _keep_only(self, appends: Container[Append]) -> None:
+    def _keep_only_appends(self, appends: Container[Append]) -> None:
         self._placements = {key: has_leaves for key, has_leaves in self._placements.items() if key in appends}
         for obj in self._store.list("Placement"):
             spec = obj["spec"]

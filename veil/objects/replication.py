@@ -1,7 +1,7 @@
-"""Completes the copies of what envelopes name: bodies, annexes, sealed parts and demands.
+"""Makes the missing copies of the contents that envelopes name: bodies, annexes, sealed parts and demands.
 
-The writer makes them. If members were absent then, or have left since, the acting home node makes more. While there are not
-enough members for them, the workload's condition ``UnderReplicated`` says so.
+The writer makes the first copies. If members were absent then, or have left since, the acting home node makes more. While there
+are not enough members for them, the workload's condition ``UnderReplicated`` says so.
 """
 
 from collections.abc import Iterable
@@ -27,7 +27,7 @@ KEPT = "CopiesKept"
 
 
 class Replication:
-    """Completes copies for the objects of which this node is a home, and says where they are missing. Drops outdated ones."""
+    """Makes missing copies where this node is the acting home node, reports if it cannot, and drops outdated contents."""
 
     def __init__(
         self,
@@ -48,24 +48,24 @@ class Replication:
         self._outdated = OutdatedContents(mesh, projection, clock)
 
     async def sync(self) -> None:
-        """Looks once at every object of the namespaces that this node acts for."""
+        """Checks the copies of every object in the namespaces for which this node is the acting home node."""
         epochs = [row.epoch for row in self._projection.epochs()]
         rows = [row for kind in ANCHORED_KINDS for row in self._projection.objects(KINDS[kind])]
-        acted_for: list[tuple[Envelope, tuple[PeerId, ...], set[Digest]]] = []
-        acting = cache(self._acting.among)
+        own_objects: list[tuple[Envelope, tuple[PeerId, ...], set[Digest]]] = []
+        acting_among = cache(self._acting.among)
         for row in rows:
             envelope = envelope_of(row)
             homes = self._projection.namespace(namespace_of(row.object_id)).homes
-            if envelope is not None and acting(homes) == self._mesh.peer_id:
-                acted_for.append((envelope, homes, self._digests(row, envelope, epochs)))
-        wanted = {digest for _, _, digests in acted_for for digest in digests}
-        await self._copies.find_holders(wanted)
-        lacking = self._copies.under_replicated(wanted)
-        for envelope, homes, digests in acted_for:
-            complete = lacking.isdisjoint(digests) or await self._copies.complete(digests, homes)
+            if envelope is not None and acting_among(homes) == self._mesh.peer_id:
+                own_objects.append((envelope, homes, self._digests(row, envelope, epochs)))
+        all_digests = {digest for _, _, digests in own_objects for digest in digests}
+        await self._copies.find_holders(all_digests)
+        under_replicated = self._copies.under_replicated(all_digests)
+        for envelope, homes, digests in own_objects:
+            complete = under_replicated.isdisjoint(digests) or await self._copies.complete(digests, homes)
             if envelope.kind == "Workload":
                 self._set_condition(envelope, complete)
-        self._copies.forget(but=wanted)
+        self._copies.forget(but=all_digests)
         await self._outdated.sync()
 
     def _digests(self, row: ObjectRow, envelope: Envelope, epochs: Iterable[Epoch]) -> set[Digest]:

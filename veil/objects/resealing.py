@@ -29,7 +29,7 @@ _LATER_KINDS = {autoscalers.KIND: compatibility.AUTOSCALERS, "PodDisruptionBudge
 
 
 class Resealing:
-    """Seals objects again by the writer's ``apply``, to the present home nodes; :meth:`sync` is level-triggered."""
+    """Reseals objects to the present home nodes, with the writer's ``apply``. :meth:`sync` is level-triggered."""
 
     def __init__(
         self,
@@ -51,7 +51,7 @@ class Resealing:
         """For each object, the sealed spec and the home nodes that were last found able to read it."""
 
     async def sync(self) -> None:
-        """Looks once at every object of which this node is a home. What fails is tried again at the next look."""
+        """Checks once each object for which this node is a home node. The next call tries again what has failed."""
         for row in (row for kind in HOMES_KINDS for row in self._projection.objects(KINDS[kind])):
             if not row.deleting:
                 try:
@@ -105,6 +105,6 @@ class Resealing:
             return
         live = find_stored(self._store, envelope)
         feature = _LATER_KINDS.get(envelope.kind)
-        acting = self._acting.among((home for home in homes if home in readers), feature)
-        if acting == self._mesh.peer_id and live is not None and not withheld_from(live):
+        acting_home = self._acting.among((home for home in homes if home in readers), feature)
+        if acting_home == self._mesh.peer_id and live is not None and not withheld_from(live):
             await self._apply(Admitted.of(live), live)

@@ -31,7 +31,7 @@ class SealedParts:
     resources: SealedPart
     template: SealedPart | None
     life: bytes
-    """Tells its namespace from an earlier one of the same name (:mod:`veil.store.name_reuse`)."""
+    """Distinguishes the workload's namespace from an earlier one of the same name (:mod:`veil.store.name_reuse`)."""
 
     @property
     def homes(self) -> tuple[PeerId, ...]:
@@ -58,7 +58,7 @@ class EpochContents:
 async def reshare_as_home(parts: SealedParts, keys: EpochKeys, identity: Identity) -> EpochContents:
     """Makes a workload's demand and key shares for another epoch, on a home node.
 
-    Raises Forbidden when this node is no home node of the workload, LimitExceeded for figures that do not fit the epoch.
+    Raises Forbidden if this node is not a home node of the workload, LimitExceeded for figures that do not fit the epoch.
     """
     key = home_key(parts.resources, identity, parts.life)
     figures = decode(open_part(parts.resources, key), Resources)

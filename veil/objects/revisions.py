@@ -1,6 +1,6 @@
-"""Keeps a Workload's last templates on nodes that can read them, so that a rollout can be taken back.
+"""Keeps a Workload's last templates on nodes that can read them, so that a rollout can be undone.
 
-A Revision is an object of this node alone. The API shows it as the ReplicaSet that `kubectl rollout history` and `undo` look for.
+A Revision exists only on this node. The API shows it as the ReplicaSet that `kubectl rollout history` and `undo` look for.
 """
 
 from veil.rollout.instance import desired_of

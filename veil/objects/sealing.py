@@ -1,6 +1,6 @@
 """Seals the secret parts of a workload for an epoch's committee and the home nodes, and encrypts its demand.
 
-Figures are in clear only in here, for as long as this takes: what comes out are ciphertexts, and digests of ciphertexts.
+The figures are in clear only while these functions run. The results are ciphertexts, and digests of ciphertexts.
 """
 
 import asyncio
@@ -28,7 +28,7 @@ from veil.wire.sealed import PAD_BYTES, make_part, new_content_key, share_label
 log = logging.getLogger(__name__)
 
 SEALED_BODY_MAX_BYTES = BODY_MAX_BYTES - 2 * PAD_BYTES
-"""What fits a sealed part with its padding."""
+"""How large a plaintext may be, so that it fits into a sealed part with its padding."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -40,7 +40,7 @@ class EpochKeys:
     threshold: int
     encryptor: Encryptor
     pads: DemandPads | None = None
-    """This node's own pads, with which a demand is made where the epoch asks for that."""
+    """This node's own pads, for making demands in an epoch that requires pads."""
     names_shares: bool = False
     """True if each share begins with its part's name, which members of releases before 0.5.0 cannot read."""
 
@@ -87,7 +87,7 @@ async def seal_parts(
 ) -> SealedWorkload:
     """Seals and encrypts a Workload's parts; ``objects`` are the contents that its template names.
 
-    ``extensible``: see :mod:`veil.wire.forms`. The demand is made of the figures as a winner will read them from that form.
+    ``extensible`` chooses the form (:mod:`veil.wire.forms`). The demand has the figures as a winner reads them from that form.
 
     Raises LimitExceeded for what is too large or a demand that cannot be encoded, FheUnavailable.
     """
@@ -116,7 +116,7 @@ async def seal_parts(
 
 
 def _for_candidates(parts: ObjectParts) -> Resources:
-    """Returns the resources as a node reads them that is offered a replica. It learns no hidden name that it can do without."""
+    """Returns the resources as a candidate reads them when it is offered a replica: with only the hidden names that it needs."""
     assert parts.resources is not None
     resources = parts.resources
     if not parts.alias:
@@ -151,7 +151,10 @@ def seal_piece(
 
 
 def share_key(part: SealedPart, key: Secret, keys: EpochKeys, life: bytes = b"") -> SealedPart:
-    """Returns ``part`` for another epoch's committee: the same box, whose content ``key`` is shared to those members instead."""
+    """Returns ``part`` for another epoch's committee.
+
+    The ciphertext stays, and its content ``key`` is shared to those members.
+    """
     shares = _seal_shares(key, part.object_id, part.piece, life, keys)
     return structs.replace(part, epoch=keys.epoch, threshold=keys.threshold, shares=tuple(shares))
 
@@ -202,7 +205,7 @@ async def encrypt_demand(resources: Resources, object_id: ObjectId, keys: EpochK
     """Returns the encoded Demand of one replica; ``part`` is the digest of the sealed part that the workload names.
 
     ``key`` is the content key of the figures as they are sealed for this epoch's committee: a winner that is given it can
-    see that the demand is made of these figures.
+    check that the demand matches these figures.
     """
     if keys.encryptor.pads_demands:
         if keys.pads is None:

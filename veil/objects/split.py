@@ -1,7 +1,7 @@
-"""Takes a valid object apart into what is public, what is sealed and what is only ever encrypted, and joins it again.
+"""Splits a valid object into what is public, what is sealed and what is only ever encrypted, and joins it again.
 
-Public: the envelope's fields and the body. Sealed: the resources as written and as reserved, and with ``confidential`` the
-template. The resources leave the template before anything else is done with it, so that no public part can have a figure.
+The envelope's fields and the body are public. The resources, as written and as reserved, are sealed, and with ``confidential`` so
+is the template. The resources are taken out of the template first, so that no public part can contain a figure.
 """
 
 from contextlib import suppress
@@ -49,9 +49,9 @@ class ObjectParts:
     name: str
     object_id: ObjectId
     alias: str = ""
-    """What the chain calls it, if its name is hidden. The writer fills it in, with ``aliases`` and its id."""
+    """What the chain calls the object, if its name is hidden. The writer fills it in, with ``aliases`` and ``object_id``."""
     aliases: dict[str, str] = field(default_factory=dict)
-    """What a Workload's hosts are told of hidden names (:mod:`veil.wire.aliases`)."""
+    """The aliases of hidden names that the nodes which run a Workload need (:mod:`veil.wire.aliases`)."""
     labels: dict[str, str] = field(default_factory=dict)
     steering: Steering = field(default_factory=Steering)
     replicas: int = 0
@@ -64,7 +64,7 @@ class ObjectParts:
     vouched_labels: bool = False
     rules: PlacementRules = field(default_factory=PlacementRules)
     body: Body | None = None
-    """The public part of the spec; None when there is nothing to say."""
+    """The public part of the spec; None if that is empty."""
     resources: Resources | None = None
     """The exact figures, to be sealed. None for kinds that run nothing."""
     images: dict[str, str] = field(default_factory=dict)
@@ -72,7 +72,7 @@ class ObjectParts:
     template: Obj | None = None
     """A confidential workload's template without its figures, or the whole spec of one of HOMES_KINDS. It gets sealed."""
     record: Obj | None = None
-    """What was applied from a GitSource, to be sealed as its spec is. None as long as nothing was."""
+    """What was applied from a GitSource, to be sealed as its spec is. None until something is applied."""
     notes: ObjectNotes | None = None
     """New annotations, finalizers and owner references. None keeps those that the object has."""
 
@@ -155,8 +155,8 @@ def _figures(resources: Obj) -> ContainerResources:
 def join(envelope: Envelope, body: Body | None, resources: Resources | None, template: Obj | None = None) -> Obj:
     """Returns the spec as far as its parts are known: the inverse of :func:`split`.
 
-    ``template`` is the opened sealed one of a confidential object, or a GitSource's spec. Without ``body`` and ``template`` there
-    is no template, without ``resources`` its containers have none: both are simply not known here.
+    ``template`` is the opened sealed template of a confidential object, or a GitSource's spec. What this node does not know is
+    left out: the template if ``body`` and ``template`` are None, and the containers' resources if ``resources`` is None.
     """
     if envelope.kind in HOMES_KINDS:
         return deepcopy(template) if template else {}
@@ -185,8 +185,8 @@ def join(envelope: Envelope, body: Body | None, resources: Resources | None, tem
     if known_template is not None:
         spec["template"] = known_template
         if resources is not None:
-            shown = _resources_to_show(by_name(resources, known_template))
-            spec["template"] = with_resources(gpus.with_wish(known_template, resources.gpu), shown)
+            container_resources = _resources_to_show(by_name(resources, known_template))
+            spec["template"] = with_resources(gpus.with_wish(known_template, resources.gpu), container_resources)
     return with_rules(spec, envelope)
 
 
@@ -196,8 +196,8 @@ def _resources_to_show(resources: Resources) -> ByContainer:
     The check is needed because a writer can seal any text beside the figures.
     """
     with suppress(InvalidInput, KeyError):
-        derived = {name: _figures(written) for name, written in resources.written.items()}
-        if all(derived[name] == figures for name, figures in resources.containers.items()):
+        written_figures = {name: _figures(written) for name, written in resources.written.items()}
+        if all(written_figures[name] == figures for name, figures in resources.containers.items()):
             return deepcopy(resources.written)
     fields = _FIELDS | {resources.gpu.vendor + gpus.SUFFIX: "gpu_count"}
     return {

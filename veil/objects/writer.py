@@ -1,8 +1,8 @@
 """Writes a valid object, or a node's cordon, to the chain: seals it, stores its parts on other members, signs, and waits.
 
-The order is what makes it safe. Contents are on another member before the chain names them. An update is anchored before its
-demand, because the demand of a refused update would replace the valid one. A new object has no demand yet, so both are sent
-together. A change that leaves the template alone keeps its sealed parts, and with them its demand: scaling needs no new
+The order of the steps makes a write safe. Contents are on another member before the chain names them. An update is anchored
+before its demand, because the demand of a refused update would replace the valid one. A new object has no demand yet, so both are
+sent together. A change that leaves the template alone keeps its sealed parts, and with them its demand: scaling needs no new
 ciphertext and no key.
 """
 
@@ -106,7 +106,7 @@ class _EncodedObject:
 
 
 class ChainWriter:
-    """Implements :class:`veil.api.ports.ObjectWriter`. It writes to ``objects``; left out, to ``chain``."""
+    """Implements :class:`veil.api.ports.ObjectWriter`. It writes to ``objects``, or to ``chain`` if that is None."""
 
     def __init__(
         self,
@@ -182,8 +182,8 @@ class ChainWriter:
         """Anchors an object, see :class:`veil.api.ports.ObjectWriter`.
 
         Raises FheUnavailable when something is to be sealed and no epoch is active, MeshUnavailable when no other member can
-        keep a copy (nothing is sent then), DeadlineExceeded while it is not known whether the chain takes it, NotSeenYet when the
-        chain has it and this node lags behind.
+        keep a copy (nothing is sent then), DeadlineExceeded while it is not known whether the chain accepts it, NotSeenYet when
+        the chain has it and this node lags behind.
         """
         if wanted.parts.kind == "Namespace":
             wanted = self._with_defaults(wanted, live)
@@ -239,7 +239,8 @@ class ChainWriter:
             self._show_with_record(written)
         if parts.kind == "Namespace" and envelope.steering.notes and shown_digest(written["metadata"]) == envelope.steering.notes:
             has_moved = live is not None and not encoded.notes and live["spec"].get("homePeers") != spec["homePeers"]
-            if has_moved or self._projection.life(parts.object_id).name != readers.life:  # a life is named by its first envelope
+            # A new namespace's first envelope names its life, so the notes were sealed before that name was known.
+            if has_moved or self._projection.life(parts.object_id).name != readers.life:
                 written = await self.annotate(written, notes_of(written))
         return await self.name_keys.seal_to_homes(written) if parts.kind == "Namespace" else written
 
@@ -310,11 +311,14 @@ class ChainWriter:
         """Marks an object as deleted if it has to wait, see :class:`veil.api.ports.ObjectWriter`."""
         row = row_of(obj, self._projection)
         before = envelope_of(row) if row is not None and not row.deleting else None
-        marked = self._sharing.mark_deleted(before, obj, cascade, grace_s) if before is not None else None
-        return None if marked is None else await self._write_steering(obj, NotedEnvelope(marked))
+        marked_envelope = self._sharing.mark_deleted(before, obj, cascade, grace_s) if before is not None else None
+        return None if marked_envelope is None else await self._write_steering(obj, NotedEnvelope(marked_envelope))
 
     async def spare(self, obj: Obj) -> bool:
-        """Takes back a deletion that :meth:`defer` has marked, and the object's owners. False if there is no such deletion."""
+        """Cancels a deletion that :meth:`defer` has marked, and removes the owner references.
+
+        False if there is no such deletion.
+        """
         row, before = self._read_current(_parts_of(obj), obj)
         if row is None or before is None or row.deleting or not before.steering.deleted_at:
             return False
@@ -326,7 +330,7 @@ class ChainWriter:
         return True
 
     async def _write_steering(self, live: Obj, noted: NotedEnvelope, *, insists: bool = False) -> Obj:
-        """Anchors an envelope that differs only in notes and deletion, and stores the object ahead of the reader."""
+        """Anchors an envelope that differs only in notes and deletion, and stores the object without waiting for the reader."""
         parts = _parts_of(live)
         (row, before), subject = self._read_current(parts, live), f"{parts.kind} {_full_name(parts.namespace, parts.name)}"
         if row is None or noted.envelope == before:
@@ -360,16 +364,19 @@ class ChainWriter:
     async def _encode_to_fit(
         self, noted: NotedEnvelope, before: Envelope | None, *, insists: bool
     ) -> tuple[NotedEnvelope, WrittenEnvelope]:
-        """Encodes the envelope. If it is too large with the digest of mere annotations, these stay on this node."""
+        """Encodes the envelope.
+
+        If it is too large and its notes are only annotations, it leaves them out: they stay on this node.
+        """
         try:
             return noted, await self._enveloping.write(noted.envelope, before)
         except LimitExceeded:
             if insists or not has_only_annotations(noted.envelope.steering):
                 raise
-        plain = with_steering(noted.envelope, notes=b"")
-        written = await self._enveloping.write(plain, before)
+        without_notes = with_steering(noted.envelope, notes=b"")
+        written = await self._enveloping.write(without_notes, before)
         remark("only this node has the annotations, because the public envelope is full: shorten names or selectors")
-        return NotedEnvelope(plain), written
+        return NotedEnvelope(without_notes), written
 
     def _readers(self, envelope: Envelope, spec: Obj) -> Homes:
         """Returns the nodes that read an object's notes. The registry learns a Namespace's home nodes after its envelope."""
@@ -378,7 +385,10 @@ class ChainWriter:
         return Homes(peers, self._projection.life(envelope.object_id).name)
 
     async def create_pool(self, pool: Envelope, resources: Resources) -> None:
-        """Anchors a pool whose places have that size. It has no template, and is never shown. Raises as :meth:`apply` does."""
+        """Anchors a place pool whose places have the size ``resources``.
+
+        The pool has no template, and the API never shows it. Raises as :meth:`apply` does.
+        """
         keys, homes = self._keys(), self._homes(pool.namespace)
         if keys is None:
             raise FheUnavailable("there is no active key epoch, so the resources cannot be sealed: nothing was sent")
@@ -403,7 +413,10 @@ class ChainWriter:
         return structs.replace(envelope, steering=structs.replace(envelope.steering, ended=record))
 
     def _show_with_record(self, written: Obj) -> None:
-        """Stores a Workload ahead of the reader. Its caller would store the new spec with the old record, which starts a run."""
+        """Stores a Workload without waiting for the reader.
+
+        Otherwise the caller would store the new spec with the old record of the work's end, and that would start a run.
+        """
         metadata = metadata_of(written)
         stored = self._store.find("Workload", metadata["namespace"], metadata["name"])
         if stored is not None and stored["metadata"]["generation"] < metadata["generation"]:
@@ -438,7 +451,7 @@ class ChainWriter:
         return True
 
     async def _create(self, kind: int, row_id: ObjectId, data: bytes, demand: DemandEnvelope) -> tuple[Generation, bool]:
-        """Sends a new object and its demand at the same time. The demand of one that is refused is taken back."""
+        """Sends a new object and its demand at the same time. If the object is refused, it deletes the demand again."""
         object_result, demand_result = await asyncio.gather(
             self._objects.apply_object(kind, row_id, Generation(0), data), self.demands.create(demand), return_exceptions=True
         )
@@ -499,7 +512,7 @@ class ChainWriter:
     async def cordon(self, node: Obj, *, unschedulable: bool) -> None:
         """Cordons or uncordons a node, see :class:`veil.api.ports.ObjectWriter`.
 
-        Signed by this node's operator; the contract decides.
+        This node's operator signs the transaction, and the contract decides whether it may.
         """
         peer = parse_peer_id(node["status"]["peerID"])
         wanted = NodeStatus.CORDONED if unschedulable else NodeStatus.ACTIVE
@@ -562,17 +575,20 @@ class ChainWriter:
         return gathered(parts.template or {}, lambda kind, name: self._store.find(kind, parts.namespace, name))
 
     async def _with_builds(self, wanted: Admitted, live: Obj | None, before: Envelope | None) -> Admitted:
-        """Adds the digests of a workload's image tags. They are resolved once for each template, so all replicas run the same."""
+        """Adds the digests of a workload's image tags.
+
+        They are resolved once for each template, so that all replicas run the same images.
+        """
         parts = wanted.parts
         if parts.resources is None:
             return wanted
-        public, is_trial = None if parts.template is not None else parts.body, parts.rules.get("trial", False)
+        public_body, is_trial = None if parts.template is not None else parts.body, parts.rules.get("trial", False)
         if before is None or live is None or not self._keeps_sealed_parts(wanted, live, before):
             template = wanted.spec["template"]
-            if is_trial and parts.datasets:  # its template names no image, and sites go by those of the original
+            if is_trial and parts.datasets:  # its template names no image, and sites check the original's
                 template = {"containers": [{"image": image} for image in parts.resources.needs.images]}
-            images = await self._builds(parts.namespace, template, self._referenced_contents(parts), public is None)
-        elif public is not None and before.body:
+            images = await self._builds(parts.namespace, template, self._referenced_contents(parts), public_body is None)
+        elif public_body is not None and before.body:
             images = decode(await self._mesh.get(Digest(before.body)), Body, max_bytes=BODY_MAX_BYTES).spec.get("images") or {}
         else:
             return wanted
@@ -581,9 +597,9 @@ class ChainWriter:
         parts = replace(parts, resources=structs.replace(parts.resources, needs=with_digests(parts.resources.needs, images)))
         if is_trial:
             return Admitted(parts, wanted.spec)
-        if public is None:
+        if public_body is None:
             return Admitted(replace(parts, images=images), wanted.spec)
-        return Admitted(replace(parts, body=Body(spec=public.spec | {"images": images})), wanted.spec)
+        return Admitted(replace(parts, body=Body(spec=public_body.spec | {"images": images})), wanted.spec)
 
     def _keeps_sealed_parts(self, wanted: Admitted, live: Obj, before: Envelope) -> bool:
         """True if the new generation keeps the previous sealed parts, whatever epoch they were sealed in.
@@ -648,11 +664,11 @@ class ChainWriter:
         """Fills in a Namespace's defaults.
 
         Without home nodes it gets this node. Automatic home nodes stay until the owner names others. Unlisted ports are open in a
-        new Namespace, and an existing one keeps its setting. So it is with hidden names.
+        new Namespace, and an existing one keeps its setting. The same holds for hidden names.
         """
         defaults: Obj = {"homePeers": [peer_id_text(self._identity.peer_id)]}
-        before = {UNLISTED: OPEN} if live is None else live.get("spec") or {}
-        defaults |= {name: value for name, value in before.items() if name == UNLISTED}
+        previous_spec = {UNLISTED: OPEN} if live is None else live.get("spec") or {}
+        defaults |= {name: value for name, value in previous_spec.items() if name == UNLISTED}
         if self._hiding.hides(wanted.parts.name, wanted.spec):
             defaults[NAMES] = HIDDEN
         body, labels = wanted.parts.body, wanted.parts.labels
@@ -665,7 +681,7 @@ class ChainWriter:
 
 
 def _lasting_outcome(wanted: Admitted, live: Obj | None) -> WorkOutcome | None:
-    """Returns the end of a finished Job that the write has to keep. A write that brings a new record needs none."""
+    """Returns the outcome of a finished Job that the write has to keep; None if the write brings a new record of its own."""
     if live is None or wanted.parts.kind != "Workload":
         return None
     record = wanted.parts.steering.ended
@@ -673,7 +689,7 @@ def _lasting_outcome(wanted: Admitted, live: Obj | None) -> WorkOutcome | None:
 
 
 def _parts_of(obj: Obj) -> ObjectParts:
-    """Returns only the parts that name a stored object."""
+    """Returns ObjectParts with only the fields that identify a stored object."""
     metadata = metadata_of(obj)
     return ObjectParts(kind=obj["kind"], namespace=metadata.get("namespace", ""), name=metadata["name"], object_id=object_of(obj))
 

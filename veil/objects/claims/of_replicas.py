@@ -1,7 +1,8 @@
 """Makes the PersistentVolumeClaims of a StatefulSet's replicas, and keeps them in step with its claim templates. Pure.
 
 A StatefulSet that a release before 0.8.0 stored has directories and no claims. It gets a claim for each directory, and then
-goes by its claims. No file is touched, so a node that is away, or is killed between two of these writes, loses nothing.
+finds its data through them ("goes by its claims"). No file is touched, so a node that is away, or is killed between two of these
+writes, loses nothing.
 """
 
 from collections.abc import Mapping
@@ -36,9 +37,9 @@ def new_claim(workload: Obj, address: ClaimAddress, store: ObjectStore) -> Obj:
     Only the node that received the StatefulSet knows the template's labels. Other nodes copy them from the first claim.
     """
     labels = claim_metadata(workload, address.volume)["labels"]
-    first = store.find(KIND, address.namespace, own_address(workload, address.volume, 0).claim)
-    if not labels and first is not None and address_of(first) == own_address(workload, address.volume, 0):
-        labels = dict(list((first["metadata"].get("labels") or {}).items())[: LABELS_MAX - 1])
+    first_claim = store.find(KIND, address.namespace, own_address(workload, address.volume, 0).claim)
+    if not labels and first_claim is not None and address_of(first_claim) == own_address(workload, address.volume, 0):
+        labels = dict(list((first_claim["metadata"].get("labels") or {}).items())[: LABELS_MAX - 1])
         labels.pop(STARTS_EMPTY, None)  # that was decided for the first claim's data alone
     labels[LABEL_WORKLOAD] = address.owner
     return {
@@ -53,20 +54,20 @@ def new_claim(workload: Obj, address: ClaimAddress, store: ObjectStore) -> Obj:
 
 def lacking_claims(workload: Obj, store: ObjectStore) -> list[Obj]:
     """Returns the claims to write for the replicas that have a node. An empty claim of the same name adopts the directory."""
-    wanted = []
+    to_write = []
     for address, place in _directories(workload, store).items():
         live = store.find(KIND, address.namespace, address.claim)
         if goes_by_claims(workload):
-            wanted += [new_claim(workload, address, store)] if live is None else []
+            to_write += [new_claim(workload, address, store)] if live is None else []
         elif live is None or not (
             place_of_claim(live) or address_of(live) == address or is_terminating(live) or not live["spec"]
         ):
             restoring = {RESTORING: [0]} if address.replica in restoring_of(workload) else {}
             claim = live or new_claim(workload, address, store)
-            wanted.append(
+            to_write.append(
                 {**claim, "status": {**claim["status"], ORIGIN: origin_text(address.origin), PLACES: [place], **restoring}}
             )
-    return wanted
+    return to_write
 
 
 def unclaimed_directories(workload: Obj, store: ObjectStore) -> list[str]:
@@ -78,7 +79,7 @@ def unclaimed_directories(workload: Obj, store: ObjectStore) -> list[str]:
 
 def outdated_claims(workload: Obj, store: ObjectStore) -> list[Obj]:
     """Returns updated copies of the claims that have to grow with their template, or to follow the retention policy."""
-    wanted = []
+    to_write = []
     for replica, claims in claims_by_replica(workload, store).items():
         addresses = [own_address(workload, volume, replica) for volume in own_volumes(workload)]
         by_name = {address.claim: address for address in addresses}
@@ -87,8 +88,8 @@ def outdated_claims(workload: Obj, store: ObjectStore) -> list[Obj]:
                 continue
             address = by_name[claim["metadata"]["name"]]
             if (updated := _with_policy(_with_template_size(claim, workload, address), workload, address)) != claim:
-                wanted.append(updated)
-    return wanted
+                to_write.append(updated)
+    return to_write
 
 
 def spared_claims(live: Obj, spec: Obj, store: ObjectStore) -> list[Obj]:

@@ -23,7 +23,7 @@ from veil.wire.objects import KINDS
 
 
 class Undeleting:
-    """Takes claims back. ``write`` anchors and stores a claim."""
+    """Restores deleted claims. ``write`` anchors and stores a claim."""
 
     def __init__(
         self,
@@ -94,18 +94,18 @@ class Undeleting:
 
     async def _warn_if_smaller(self, claim: Obj, deleted: DeletedClaim) -> None:
         with suppress(Forbidden):
-            size, before = size_of(claim["spec"]), size_of((await self._rebuild_claim(deleted, None))["spec"])
-            if parse_bytes(size) < parse_bytes(before):
-                remark(f"the deleted claim had {before}, and this one has {size}: raise its size, or its pods may be evicted")
+            size, old_size = size_of(claim["spec"]), size_of((await self._rebuild_claim(deleted, None))["spec"])
+            if parse_bytes(size) < parse_bytes(old_size):
+                remark(f"the deleted claim had {old_size}, and this one has {size}: raise its size, or its pods may be evicted")
 
     async def _rebuild_claim(self, deleted: DeletedClaim, live: Obj | None) -> Obj:
         envelope = deleted.envelope
         try:
             row = self._projection.deleted()[KINDS[KIND], envelope.object_id]
-            sealed = None if live is not None else await self._contents.deleted_template(row)
+            sealed_spec = None if live is not None else await self._contents.deleted_template(row)
         except Unavailable:
-            sealed = None
-        if sealed is None:
+            sealed_spec = None
+        if sealed_spec is None:
             raise Forbidden(
                 f"this node cannot read the size of the claim {deleted.name}",
                 hint="ask one of the namespace's home nodes; if it cannot either, first apply the claim again",
@@ -115,4 +115,4 @@ class Undeleting:
             with suppress(Unavailable, Untrusted):  # the data matters more than its labels
                 labels |= (await self._contents.name(envelope, key)).labels
         metadata = {"name": deleted.name, "namespace": envelope.namespace, "labels": labels}
-        return {"apiVersion": API_VERSION, "kind": KIND, "metadata": metadata, "spec": sealed.spec["template"]}
+        return {"apiVersion": API_VERSION, "kind": KIND, "metadata": metadata, "spec": sealed_spec.spec["template"]}

@@ -52,7 +52,10 @@ def instances_using_each(claims: Sequence[Obj], store: ObjectStore) -> list[list
 
 
 def workloads_using(claim: Obj, store: ObjectStore) -> Iterator[Obj]:
-    """Yields the workloads that may use the claim. One that this node cannot read may, if it has data on the claim's node."""
+    """Yields the workloads that may use the claim.
+
+    That includes a workload whose template this node cannot read, if it has data on the claim's node.
+    """
     name, place = claim["metadata"]["name"], place_of_claim(claim)
     for workload in store.list("Workload", claim["metadata"]["namespace"]):
         may_use = "template" in withheld_from(workload) and any(same_place(place, other) for other in places_of(workload))
@@ -82,7 +85,7 @@ def _mount_address(workload: Obj, claim: Obj) -> ClaimAddress | None:
 
 
 def places_for(workload: Obj, store: ObjectStore, finds_claims: Callable[[str], bool]) -> Places | None:
-    """Returns where each replica has to run for its claims; None while the claims say nothing.
+    """Returns where each replica has to run for its claims; None while the claims do not decide that.
 
     ``finds_claims`` says whether the node at a place mounts the directory that a claim names. A node before 0.8.0 would start the
     replica on an empty directory of the StatefulSet's own, so no node gets the replica until that node is updated.
@@ -91,12 +94,12 @@ def places_for(workload: Obj, store: ObjectStore, finds_claims: Callable[[str], 
         claims = [store.find(KIND, workload["metadata"]["namespace"], name) for name in claims_of(workload, 0)]
         place = common_place(place_of_claim(claim) for claim in claims if claim is not None)
         return ((place,) * max(1, workload["spec"].get("replicas", 1)) if place else ()) if any(claims) else None
-    recorded = dict(enumerate(places_of(workload)))
-    places = {} if goes_by_claims(workload) else dict(recorded)
+    recorded_places = dict(enumerate(places_of(workload)))
+    places = {} if goes_by_claims(workload) else dict(recorded_places)
     for replica, replica_claims in claims_by_replica(workload, store).items():
         place = common_place(map(place_of_claim, replica_claims))
         are_its_own = all(address_of(claim) == as_own(workload, claim["metadata"]["name"]) for claim in replica_claims)
-        is_safe = not place or are_its_own or same_place(place, recorded.get(replica, "")) or finds_claims(place)
+        is_safe = not place or are_its_own or same_place(place, recorded_places.get(replica, "")) or finds_claims(place)
         places[replica] = place if is_safe else APART
     last_placed = max((replica for replica, place in places.items() if place), default=-1)
     return tuple(places.get(replica, "") for replica in range(last_placed + 1))

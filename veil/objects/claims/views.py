@@ -1,4 +1,4 @@
-"""Shows a PersistentVolumeClaim as Kubernetes does: where it is, what it waits for, and how its backups fare."""
+"""Shows a PersistentVolumeClaim as Kubernetes does: where it is, what it waits for, and the state of its backups."""
 
 from functools import lru_cache
 
@@ -94,9 +94,9 @@ def node_name(place: str, store: ObjectStore) -> str:
 
 
 def _place(node: Obj) -> str:
-    return _place_of((node.get("status") or {}).get("peerID") or "")
+    return _place_of_peer((node.get("status") or {}).get("peerID") or "")
 
 
 @lru_cache(maxsize=4096)
-def _place_of(peer_id: str) -> str:
+def _place_of_peer(peer_id: str) -> str:
     return place_of(parse_peer_id(peer_id)) if peer_id else ""

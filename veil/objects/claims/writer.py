@@ -1,4 +1,4 @@
-"""Guards data in every write and deletion that the API, or a home node on its own, hands to the chain's writer."""
+"""Protects the data of claims in every write and deletion that the API or a home node hands to the chain's writer."""
 
 import asyncio
 from dataclasses import replace
@@ -95,7 +95,10 @@ class ClaimWriter:
         return written
 
     async def write(self, obj: Obj) -> None:
-        """Anchors ``obj``, which was made from the stored one if it has a uid, and stores it ahead of the reader."""
+        """Anchors ``obj`` and stores it without waiting for the reader.
+
+        An ``obj`` with a uid must be derived from the stored one.
+        """
         key = obj["kind"], obj["metadata"]["namespace"], obj["metadata"]["name"]
         written = await self.apply(Admitted.of(obj), obj if "uid" in obj["metadata"] else None)
         stored = self._store.find(*key)
@@ -127,9 +130,10 @@ class ClaimWriter:
         return Admitted(replace(parts, steering=steering), wanted.spec)
 
     def places(self, workload: Obj) -> Places | None:
-        """Returns where each replica has to run for its claims; None while the claims say nothing.
+        """Returns where each replica has to run for its claims; None while the claims do not decide that.
 
-        A node before 0.8.0 waits for no held data. So while there may be one, no node gets a replica that has to wait.
+        A node before 0.8.0 does not wait for held data. So while the cluster may have such a node, no node gets a replica that
+        has to wait.
         """
         places, waiting = places_for(workload, self._store, self.finds_claims), self._blocked_replicas(workload)
         if not waiting or all(self.finds_claims(place_of(peer)) for peer in self._projection.members()):
@@ -156,10 +160,10 @@ class ClaimWriter:
         namespace = workload["metadata"]["namespace"]
         if not (hint := self.obstacle(namespace)):
             return True
-        present = [claim["metadata"]["name"] for claim in self._store.list(KIND, namespace) if place_of_claim(claim)]
+        placed_names = [claim["metadata"]["name"] for claim in self._store.list(KIND, namespace) if place_of_claim(claim)]
         deleted = (claim.envelope for claim in deleted_claims(self._projection) if claim.is_held)
-        held = [envelope.name for envelope in deleted if envelope.namespace == namespace]
-        if ignored := [name for name in (*present, *held) if as_own(workload, name)]:
+        held_names = [envelope.name for envelope in deleted if envelope.namespace == namespace]
+        if ignored := [name for name in (*placed_names, *held_names) if as_own(workload, name)]:
             raise Conflict(f"the claim {ignored[0]} has data, and this cluster would start the replica without it", hint=hint)
         return False
 
@@ -179,10 +183,10 @@ class ClaimWriter:
     def finds_claims(self, place: str) -> bool:
         """True if the node at ``place`` is known to mount the directories that claims name."""
         member = member_at(self._mesh, place)
-        has_said_so = member is not None and (
+        node_supports_it = member is not None and (
             member.peer == self._mesh.peer_id or knows(compatibility.CLAIM_OBJECTS, member.metadata)
         )
-        return has_said_so or compatibility.CLAIM_OBJECTS.is_in(least_version_in(self._projection.policy()))
+        return node_supports_it or compatibility.CLAIM_OBJECTS.is_in(least_version_in(self._projection.policy()))
 
     # deleting
 

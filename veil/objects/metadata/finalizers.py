@@ -29,7 +29,7 @@ def client_finalizers(finalizers: Iterable[str]) -> list[str]:
 
 
 def cascade_in(finalizers: Iterable[str]) -> str:
-    """Returns what the finalizers ask for the object's dependents; empty for their deletion in the background."""
+    """Returns the finalizer that says what happens to the object's dependents; empty if they are deleted in the background."""
     return next((name for name in CASCADES if name in finalizers), "")
 
 
@@ -45,18 +45,18 @@ def is_waiting(obj: Obj) -> bool:
 
 
 def deletion_grace_s(pod: Obj, asked_s: int | None) -> int:
-    """Returns how long the containers of a deleted Pod with ``once`` get. A further deletion can only shorten that."""
+    """Returns how long the containers of a deleted Pod with ``once`` get to stop. A further deletion can only shorten that."""
     metadata, own_s = metadata_of(pod), pod["spec"]["template"].get("terminationGracePeriodSeconds")
-    most_s = metadata.get("deletionGracePeriodSeconds", 0) if "deletionTimestamp" in metadata else DELETION_GRACE_MAX_S
+    limit_s = metadata.get("deletionGracePeriodSeconds", 0) if "deletionTimestamp" in metadata else DELETION_GRACE_MAX_S
     if asked_s is None:
-        asked_s = own_s if isinstance(own_s, int) and "deletionTimestamp" not in metadata else most_s
-    return int(max(0, min(asked_s, most_s)))
+        asked_s = own_s if isinstance(own_s, int) and "deletionTimestamp" not in metadata else limit_s
+    return int(max(0, min(asked_s, limit_s)))
 
 
 def with_deletion(metadata: Obj, steering: Steering, *, is_known: bool, is_ending: bool) -> Obj:
     """Returns ``metadata`` with what the envelope says of finalizers and deletion.
 
-    ``is_known``: this node knows the present notes. ``is_ending``: the registry is deleting the object.
+    ``is_known`` says that this node knows the present notes, and ``is_ending`` that the registry is deleting the object.
     """
     names = [name for name in finalizers_of({"metadata": metadata}) if name != UNREAD]
     if steering.held and not is_known:

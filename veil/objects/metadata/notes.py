@@ -19,11 +19,11 @@ FIELDS = ("annotations", "finalizers", "ownerReferences")
 SHOWN_NOTES = "veil.dev/shown-notes"
 
 OWN_ANNOTATIONS = (WITHHELD, RESERVED_ONLY, TEMPLATE_GENERATION, RUNS_ON, TO_END, SHOWN_NOTES, ALIAS)
-"""These say what this node knows of an object: it sets them, whatever a request says."""
+"""These annotations say what this node knows of an object. The node sets them, whatever a request says."""
 
 
 class Owner(msgspec.Struct, frozen=True):
-    """Names the object of the chain that an owner reference meant when it was written."""
+    """Identifies the object on the chain that an owner reference pointed to when it was written."""
 
     kind: ObjectKind
     name: str
@@ -50,8 +50,8 @@ class _NotesMark(msgspec.Struct, frozen=True, omit_defaults=True):
 def notes_of(obj: Obj) -> ObjectNotes:
     """Returns the notes that an object has on this node. A GitSource's own finalizer follows from its spec."""
     metadata = obj["metadata"]
-    listed, annotations = metadata.get("ownerReferences"), metadata.get("annotations") or {}
-    references = [reference for reference in listed if isinstance(reference, dict)] if isinstance(listed, list) else []
+    entries, annotations = metadata.get("ownerReferences"), metadata.get("annotations") or {}
+    references = [reference for reference in entries if isinstance(reference, dict)] if isinstance(entries, list) else []
     return ObjectNotes(
         annotations={name: str(text) for name, text in annotations.items() if name not in OWN_ANNOTATIONS},
         finalizers=[name for name in finalizers_of(obj) if name != FINALIZER],
@@ -70,13 +70,13 @@ def shown_digest(metadata: Obj) -> bytes:
 
 
 def with_notes(metadata: Obj, notes: ObjectNotes, digest: bytes) -> Obj:
-    """Returns ``metadata`` with ``notes`` in place of those before. Annotations that were never shared stay."""
-    before = _read_mark(metadata)
-    if before.digest == digest:
+    """Returns ``metadata`` with ``notes`` in place of the previous notes. Annotations that were never shared stay."""
+    previous_mark = _read_mark(metadata)
+    if previous_mark.digest == digest:
         return metadata
     shared = {name: text for name, text in notes.annotations.items() if name not in OWN_ANNOTATIONS}
-    replaced = set(before.annotations)
-    local = {name: text for name, text in (metadata.get("annotations") or {}).items() if name not in replaced}
+    replaced_names = set(previous_mark.annotations)
+    local = {name: text for name, text in (metadata.get("annotations") or {}).items() if name not in replaced_names}
     mark = msgspec.json.encode(_NotesMark(digest, sorted(shared), notes.owners), order="deterministic").decode()
     finalizers = [*notes.finalizers, *(name for name in finalizers_of({"metadata": metadata}) if name == FINALIZER)]
     fields = zip(FIELDS, (local | shared | {SHOWN_NOTES: mark}, finalizers, notes.references), strict=True)

@@ -51,7 +51,7 @@ def is_gone(owner: Owner, namespace: str, projection: Projection) -> bool:
 
 
 def dependents_in(namespace: str, store: ObjectStore, projection: Projection) -> dict[str, list[Obj]] | None:
-    """Returns a namespace's dependents by their owners' uids; None while this node does not know the owners of one."""
+    """Returns a namespace's dependents by their owners' uids; None while this node does not know the owners of some dependent."""
     dependents: dict[str, list[Obj]] = {}
     space_id = namespace_id(namespace)
     for row in (row for kind in ANCHORED_KINDS for row in projection.objects(KINDS[kind])):

@@ -19,7 +19,7 @@ log = logging.getLogger(__name__)
 
 
 class NotesResealing:
-    """Seals by the writer's ``annotate``, on the first home node that has the key; :meth:`sync` is level-triggered."""
+    """Reseals notes with the writer's ``annotate``, on the first home node that has the key. :meth:`sync` is level-triggered."""
 
     def __init__(
         self,
@@ -41,7 +41,7 @@ class NotesResealing:
         """The home nodes that can read each sealed part, by its digest, as of the last sync."""
 
     async def sync(self) -> None:
-        """Looks once at every object of which this node is a home. What fails is tried again at the next look."""
+        """Checks once each object for which this node is a home node. The next call tries again what has failed."""
         cached, self._readers = self._readers, {}
         for row in (row for kind in ANCHORED_KINDS for row in self._projection.objects(KINDS[kind])):
             envelope, homes = envelope_of(row), self._projection.namespace(namespace_of(row.object_id)).homes

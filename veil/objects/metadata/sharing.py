@@ -146,15 +146,15 @@ class Sharing:
     def mark_deleted(self, envelope: Envelope, obj: Obj, cascade: str, grace_s: int | None = None) -> Envelope | None:
         """Returns the envelope of an object whose deletion has to wait; None if the registry can delete it now."""
         steering, now_s = envelope.steering, int(SystemClock().now_s())
-        is_held = steering.held or awaits_node(obj, steering, self._store, now_s)
+        must_wait = steering.held or awaits_node(obj, steering, self._store, now_s)
         if is_once(obj) and (grace_s is not None or not steering.deleted_at):
             envelope = with_steering(envelope, grace=deletion_grace_s(obj, grace_s))
         if steering.deleted_at:
-            return envelope if is_held or steering.cascade else None
+            return envelope if must_wait or steering.cascade else None
         cascade = cascade or cascade_in(finalizers_of(obj))
         if cascade and not self._has_dependents(obj, with_pods=cascade == FOREGROUND):
             cascade = ""
-        if not (is_held or cascade) or self._has_contents(envelope):
+        if not (must_wait or cascade) or self._has_contents(envelope):
             return None
         stopping = envelope.kind == "Workload" and (cascade == FOREGROUND or (is_bare(obj["spec"]) and not steering.ended))
         return with_steering(envelope, deleted_at=now_s, cascade=cascade, stopping=stopping and not is_once(obj))

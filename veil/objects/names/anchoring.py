@@ -1,4 +1,4 @@
-"""Writes a name key into its Namespace: sealed to the present home nodes, or a new one where it was lost."""
+"""Writes a name key into its Namespace, sealed to the present home nodes. Makes a new key if the old one was lost."""
 
 import asyncio
 import logging
@@ -53,7 +53,8 @@ class KeyAnchoring:
     async def require(self, name: str) -> NameKey | None:
         """Returns a namespace's key for a write; None if its names are public. Raises Forbidden, NotFound, Unavailable."""
         namespace = namespace_id(name)
-        if (space := self._names.namespace_envelope(namespace)) is None:  # a write in clear might reach one with hidden names
+        if (space := self._names.namespace_envelope(namespace)) is None:
+            # The chain may have the namespace already, with hidden names, and a write in clear would then reveal one.
             raise NotFound(f"the namespace {name} does not exist", hint=f"create it first: `kubectl create namespace {name}`")
         try:
             return self._names.key(namespace) or (await self._fetch(namespace) if space.name_key else None)
@@ -70,14 +71,14 @@ class KeyAnchoring:
         return await self._keys.get(namespace)
 
     async def _fetch(self, namespace: NamespaceId) -> NameKey:
-        """Gets the key also if the right to it has just been given, and this node or the others have yet to read that."""
+        """Fetches the key. If the right to it is new, waits until this node and the others have read that from the chain."""
         if not self._access.knows_names(self._peer, namespace):
             head = await self._chain.head()
             await self._projection.wait_until(lambda: self._projection.head()[0] >= head.rv, LAG_MAX_S)
         return await retrying(MeshUnavailable, within_s=LAG_MAX_S, most_s=1.0)(self._keys.get, namespace)
 
     async def sync(self) -> None:
-        """Looks once at every namespace. Level-triggered."""
+        """Calls :meth:`seal_to_homes` once for every namespace. Level-triggered."""
         for live in self._store.list("Namespace"):
             await self.seal_to_homes(live)
 

@@ -13,13 +13,13 @@ from veil.wire.objects import Resources
 
 def by_position(resources: Resources, template: Mapping[str, Any]) -> Resources:
     """Returns ``resources`` with each container's position in ``template`` in place of its name."""
-    return _renamed(resources, {name: position for position, name in _names(template).items()})
+    return _rename_containers(resources, {name: position for position, name in _names(template).items()})
 
 
 def by_name(resources: Resources, template: Mapping[str, Any]) -> Resources:
     """Reverses :func:`by_position`. Names stay as they are, and so do positions that a malformed template lacks."""
     try:
-        return _renamed(resources, _names(template)) if "#0" in resources.containers else resources
+        return _rename_containers(resources, _names(template)) if "#0" in resources.containers else resources
     except (KeyError, TypeError):
         return resources
 
@@ -29,7 +29,7 @@ def _names(template: Mapping[str, Any]) -> dict[str, str]:
     return {f"#{position}": str(container["name"]) for position, container in enumerate(containers)}
 
 
-def _renamed(resources: Resources, names: Mapping[str, str]) -> Resources:
+def _rename_containers(resources: Resources, names: Mapping[str, str]) -> Resources:
     return replace(
         resources,
         containers={names[name]: figures for name, figures in resources.containers.items()},

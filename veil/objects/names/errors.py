@@ -10,7 +10,10 @@ from veil.wire.objects import object_id
 
 @contextmanager
 def names_in_errors(namespace: str, name: str = "", of: ObjectId | None = None) -> Iterator[None]:
-    """Replaces the ids of an object and its namespace by their names, in the block's errors. ``of``: the id of a hidden name."""
+    """Replaces the ids of an object and its namespace by their names, in the errors that the ``with`` block raises.
+
+    ``of`` is the object's id if its name is hidden.
+    """
     try:
         yield
     except VeilError as error:

@@ -35,7 +35,7 @@ NAMES, HIDDEN, PUBLIC = "names", "Hidden", "Public"
 
 @dataclass(frozen=True, slots=True)
 class HiddenEnvelope:
-    """Holds an envelope without name and labels, what it stands for, and the new contents that it names."""
+    """Holds an envelope without name and labels, the name and labels that it hides, and the new contents that it names."""
 
     envelope: Envelope
     name: SealedName | None = None
@@ -81,30 +81,37 @@ class Hiding:
     # namespaces
 
     def hides(self, namespace: str, spec: Obj) -> bool:
-        """True if the Namespace hides its names once it has ``spec``. Raises ManifestInvalid if it cannot do as that asks."""
-        asked = spec.get(NAMES)
+        """True if the Namespace hides its names once it has ``spec``.
+
+        Raises ManifestInvalid if ``spec`` asks for the impossible.
+        """
+        requested_mode = spec.get(NAMES)
         if (space := self._projection.names.namespace_envelope(namespace_id(namespace))) is not None:
-            hides, why = bool(space.name_key), "cannot be changed"
+            hides, reason = bool(space.name_key), "cannot be changed"
             hint = "create another namespace, and move the objects there: see docs/how-to/hide-names.md"
         elif held := self._held_claims(namespace):
-            hides, why = (
+            hides, reason = (
                 bool(held[0].steering.sealed_name),
                 "has to stay as it was while nodes hold the namespace's deleted claims",
             )
             hint = "choose another name for the namespace, or wait until their data has expired"
         elif not HIDDEN_NAMES.is_in(least_version_in(self._projection.policy())):
-            hides, why = False, f"the cluster allows nodes before {HIDDEN_NAMES.version}, which know no hidden names"
+            hides, reason = False, f"the cluster allows nodes before {HIDDEN_NAMES.version}, which know no hidden names"
             hint = (
                 f"ask an administrator to run `veil policy set --least-version {HIDDEN_NAMES.version}` once all nodes are updated"
             )
         else:
-            return asked != PUBLIC
-        if asked == (PUBLIC if hides else HIDDEN):
-            raise ManifestInvalid([FieldError(f"spec.{NAMES}", why)], hint=hint)
+            return requested_mode != PUBLIC
+        if requested_mode == (PUBLIC if hides else HIDDEN):
+            raise ManifestInvalid([FieldError(f"spec.{NAMES}", reason)], hint=hint)
         return hides
 
     async def first_key(self, namespace: str, spec: Obj) -> NameKey | None:
-        """Returns the key for a new Namespace; None for public names. Held claims keep theirs, so that they can come back."""
+        """Returns the key for a new Namespace; None for public names.
+
+        If nodes still hold claims of a deleted namespace of that name, it reuses their key where it can, so that they can be
+        restored.
+        """
         held = self._held_claims(namespace)
         if not self.hides(namespace, spec):
             if held and NAMES not in spec and HIDDEN_NAMES.is_in(least_version_in(self._projection.policy())):
@@ -130,13 +137,13 @@ class Hiding:
 
     def _held_claims(self, namespace: str) -> list[Envelope]:
         """Returns the held claims of a deleted namespace of this operator, the last deleted first."""
-        projection, own = self._projection, []
+        projection, own_claims = self._projection, []
         for claim in sorted(deleted_claims(projection), key=lambda claim: -claim.at_s):
             if claim.is_held and claim.envelope.namespace == namespace:
                 owner = Address(projection.deleted()[KINDS[CLAIM], claim.envelope.object_id].namespace_owner)
                 if self._operator in (owner, *projection.roles().get(projection.owner_role(owner), ())):
-                    own.append(claim.envelope)
-        return own
+                    own_claims.append(claim.envelope)
+        return own_claims
 
     # envelopes
 
@@ -163,12 +170,12 @@ class Hiding:
         if key is None and not envelope.name_key:
             return HiddenEnvelope(envelope)
         envelope = structs.replace(envelope, labels=public_labels(kind, labels, key))
-        sealed = SealedName(name=name, labels=_hidden_labels(kind, labels, key))
-        if key is not None and (before is None or await self._has_changed(sealed, before, live, key)):
-            contents.append(seal_name(sealed, envelope.object_id, key))
+        sealed_name = SealedName(name=name, labels=_hidden_labels(kind, labels, key))
+        if key is not None and (before is None or await self._has_changed(sealed_name, before, live, key)):
+            contents.append(seal_name(sealed_name, envelope.object_id, key))
             envelope = with_steering(envelope, sealed_name=sha256(contents[-1]))
-            self._projection.names.opened[envelope.object_id, kind, envelope.steering.sealed_name, key] = sealed
-        return HiddenEnvelope(envelope, sealed, tuple(contents))
+            self._projection.names.opened[envelope.object_id, kind, envelope.steering.sealed_name, key] = sealed_name
+        return HiddenEnvelope(envelope, sealed_name, tuple(contents))
 
     async def _has_changed(self, wanted: SealedName, before: Envelope, live: Obj | None, key: NameKey) -> bool:
         """True if the sealed name has to be replaced. Raises MeshUnavailable if that would lose what the author has not seen."""

@@ -34,7 +34,7 @@ class KeptKey(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class KeyFiles:
-    """Holds the keys by namespace and fingerprint; without a ``directory`` in memory alone."""
+    """Holds the keys by namespace and fingerprint. Without a ``directory`` it keeps them only in memory."""
 
     def __init__(self, directory: Path | None, identity: Identity) -> None:
         self._folder = directory and directory / FOLDER
@@ -49,7 +49,7 @@ class KeyFiles:
                 self.kept[kept.namespace, kept.key.fingerprint] = kept
 
     def put(self, kept: KeptKey) -> None:
-        """Raises StorageUnavailable."""
+        """Stores a key. Raises StorageUnavailable."""
         if self.kept.get((kept.namespace, kept.key.fingerprint)) == kept:
             return
         if self._folder:

@@ -1,7 +1,7 @@
-"""Gets, gives and finally deletes the keys to namespaces' names.
+"""Fetches, serves and finally deletes the keys to namespaces' names.
 
-A key has two ways to a node. It is sealed to the home nodes and kept by other members, exactly as a Secret is. And each node that
-has it gives it to the nodes of the owner, the viewers and the editors, by its own reading of the chain.
+A key reaches a node in two ways. It is sealed to the home nodes and kept by other members, exactly as a Secret is. And each node
+that has it gives it to the nodes of the owner, the viewers and the editors, by its own reading of the chain.
 """
 
 import asyncio
@@ -70,16 +70,16 @@ class NameKeys:
         if revision == self._rights_as_of:
             return
         namespaces = (namespace_of(row.object_id) for row in self._projection.objects(KINDS["Namespace"]))
-        hidden = filter(self._names.fingerprint, namespaces)
-        before, self._rights_as_of = self._wanted, revision
-        self._wanted = {namespace for namespace in hidden if self._access.knows_names(self._mesh.peer_id, namespace)}
-        for namespace in before | self._wanted:
+        hidden_namespaces = filter(self._names.fingerprint, namespaces)
+        previously_wanted, self._rights_as_of = self._wanted, revision
+        self._wanted = {namespace for namespace in hidden_namespaces if self._access.knows_names(self._mesh.peer_id, namespace)}
+        for namespace in previously_wanted | self._wanted:
             self._update_book(namespace)
 
     def _update_book(self, namespace: NamespaceId) -> None:
-        before = self._names.revision
+        previous_revision = self._names.revision
         self._names.set_key(namespace, self._kept_key(namespace) if namespace in self._wanted else None)
-        if self._names.revision != before:
+        if self._names.revision != previous_revision:
             self._on_change()
 
     def _kept_key(self, namespace: NamespaceId) -> NameKey | None:
@@ -118,7 +118,10 @@ class NameKeys:
                     await self._drop_copies(kept)
 
     async def _drop_copies(self, kept: KeptKey) -> None:
-        """Drops what :mod:`veil.objects.outdated` has forgotten in a restart. An owner may have named another's content."""
+        """Drops the key's sealed copies, which :mod:`veil.objects.outdated` may have forgotten in a restart.
+
+        It drops only what the key opens, because an owner may have named another owner's content.
+        """
         for digest in map(Digest, kept.copies):
             with suppress(NotFound, Untrusted):
                 if digest and await self._mesh.has(digest):
@@ -215,14 +218,17 @@ class NameKeys:
 
 
 def seal_key(key: NameKey, namespace: NamespaceId, homes: Homes) -> bytes:
-    """Returns the copy for home nodes: a part whose content key is ``key``. Its text tells other holders which life it is for."""
-    of = namespace_object_id(namespace)
+    """Returns the copy for home nodes: a part whose content key is ``key``.
+
+    Its plaintext is the namespace's life, so that other nodes with the key can tell which life the copy is for.
+    """
+    namespace_object = namespace_object_id(namespace)
     return encode(
         make_part(
             homes.life,
             key.secret,
             piece="resources",
-            object_id=of,
+            object_id=namespace_object,
             epoch=0,
             threshold=1,
             shares=(),

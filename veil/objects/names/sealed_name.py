@@ -17,7 +17,7 @@ PUBLIC_LABELS = {"Namespace": (f"{PREFIX}enforce", automatic.LABEL), "Workload":
 """Nodes without the key act on these labels."""
 
 UNREAD_LABELS = "sealed-labels"
-"""This part of an object is withheld while a node with the key lacks the content."""
+"""This name is listed among an object's withheld fields while the node has the key, but lacks the sealed labels."""
 
 
 def public_labels(kind: str, labels: dict[str, str], key: NameKey | None) -> dict[str, str]:
@@ -35,7 +35,7 @@ def seal_name(name: SealedName, of: ObjectId, key: NameKey) -> bytes:
 
 
 def open_name(part: SealedPart, envelope: Envelope, key: NameKey) -> SealedName:
-    """Raises Untrusted for another key, and for a name that does not give the envelope's alias."""
+    """Returns the name and labels in ``part``. Raises Untrusted for a wrong key, or a name that does not match the alias."""
     name = decode(open_part(part, key.content_key), SealedName)
     if not is_called(envelope, name.name, key):
         raise Untrusted(f"the sealed name of {envelope.kind} {envelope.name} is another object's")
