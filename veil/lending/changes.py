@@ -39,14 +39,14 @@ def changed_terms(terms: Terms, change: TermsChange, machine: LendableMachine, i
     if change.data is not None:
         terms = replace(terms, data_keepers=_organisations(change.data, ids))
     for text in change.quotas:
-        terms = replace(terms, quotas=_quotas(terms.quotas, text, terms.share or machine.size, ids))
+        terms = replace(terms, quotas=_with_quota(terms.quotas, text, terms.share or machine.size, ids))
     if change.hours is not None:
         terms = replace(terms, hours=read_hours(change.hours))
     if change.longest_stay is not None:
         is_lifted = change.longest_stay in (NO_LIMIT, "none")
-        terms = replace(terms, longest_stay_s=0 if is_lifted else _seconds("--longest-stay", change.longest_stay))
+        terms = replace(terms, longest_stay_s=0 if is_lifted else _read_seconds("--longest-stay", change.longest_stay))
     if change.notice is not None:
-        terms = replace(terms, notice_s=_seconds("--notice", change.notice))
+        terms = replace(terms, notice_s=_read_seconds("--notice", change.notice))
     return terms
 
 
@@ -65,18 +65,18 @@ def _id_of(name: str, ids: Mapping[str, str]) -> str:
     return ids[name]
 
 
-def _quotas(quotas: Mapping[str, Figures], text: str, share: Figures, ids: Mapping[str, str]) -> dict[str, Figures]:
+def _with_quota(quotas: Mapping[str, Figures], text: str, share: Figures, ids: Mapping[str, str]) -> dict[str, Figures]:
     name, colon, amounts = text.partition(":")
     if not colon:
         raise InvalidInput(f"--quota: cannot read {text!r}", hint=f"write lab:cpu=2,memory=4Gi, lab:25% or lab:{NO_LIMIT}")
-    organisation, changed = _id_of(name, ids), dict(quotas)
-    present = changed.pop(organisation, NO_QUOTA)
+    organisation, new_quotas = _id_of(name, ids), dict(quotas)
+    present_quota = new_quotas.pop(organisation, NO_QUOTA)
     if amounts != NO_LIMIT:
-        changed[organisation] = read_quota(amounts, share, present)
-    return changed
+        new_quotas[organisation] = read_quota(amounts, share, present_quota)
+    return new_quotas
 
 
-def _seconds(option: str, text: str) -> int:
+def _read_seconds(option: str, text: str) -> int:
     try:
         seconds = parse_duration(text, units=(*UNITS, "d", ""))
     except InvalidInput:

@@ -6,7 +6,10 @@ from veil.types import Obj
 
 
 def drain_warnings(node: str, drain: Obj) -> Iterator[str]:
-    """Yields the warnings for a node's last answer. One before 0.9.0 has no ``stopped``, and lets replicas with data run."""
+    """Yields the warnings for a node's last answer about its drain.
+
+    A node before 0.9.0 sends no ``stopped``, and lets replicas with data keep running.
+    """
     if validator := drain.get("validator"):
         yield (
             f"{node} stays a validator, so the members' chain may stop while it is off: {validator['reason']}. "

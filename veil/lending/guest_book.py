@@ -1,4 +1,4 @@
-"""Keeps stays and deadlines in the node's directory, so that a restart prolongs neither."""
+"""Keeps guests' stays and deadlines in the node's directory, so that a restart prolongs neither."""
 
 import logging
 from pathlib import Path
@@ -39,7 +39,10 @@ class GuestBook:
         """True from a forced drain until the node is uncordoned."""
 
     def save(self) -> None:
-        """Writes what has changed. A full disk keeps no guest here: the next call tries again."""
+        """Writes what has changed.
+
+        A failure is only logged, so that a full disk cannot keep a guest here. The next call tries again.
+        """
         content = _File("guest-book/1", dict(self.stays), dict(self.notices), self.is_drained)
         if content == self._saved:
             return

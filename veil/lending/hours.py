@@ -1,4 +1,4 @@
-"""A lender opens its machine to guests in hours of the week, by the machine's clock and time zone."""
+"""Reads and checks the hours of the week in which a lender accepts guests, by the machine's clock and time zone."""
 
 import re
 import time
@@ -21,7 +21,7 @@ _Minute = Annotated[int, Meta(ge=0, le=DAY_MINUTES)]
 
 
 class WeeklySpan(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """Begins on each of ``days`` (0 is Monday). It ends on the next day if its end is before its start."""
+    """A span of time that begins on each of ``days`` (0 is Monday). It ends on the next day if its end is before its start."""
 
     days: tuple[Annotated[int, Meta(ge=0, le=6)], ...] = tuple(range(7))
     start_minute: _Minute = 0
@@ -57,7 +57,7 @@ def closes_at_s(hours: tuple[WeeklySpan, ...], now_s: float, *, within_s: int) -
 
 @lru_cache(maxsize=4)
 def _first_closed_s(hours: tuple[WeeklySpan, ...], start_s: int, length_s: int, _zone: object) -> int | None:
-    """Asks for each minute, which is also right on the days when the clock changes."""
+    """Returns the start of the first closed minute. It checks each minute, which is also right on days when the clock changes."""
     return next((at_s for at_s in range(start_s, start_s + length_s + 1, 60) if not is_open(hours, at_s)), None)
 
 
@@ -77,10 +77,10 @@ def read_hours(text: str) -> tuple[WeeklySpan, ...]:
         return ()
     spans: list[WeeklySpan] = []
     try:
-        for part in re.split(r";|(?<=\d)[,\s]+(?=[a-z])", text.lower()):
-            days, times = re.split(r"(?=\d)|$", part.strip(), maxsplit=1)
+        for span_text in re.split(r";|(?<=\d)[,\s]+(?=[a-z])", text.lower()):
+            days, times = re.split(r"(?=\d)|$", span_text.strip(), maxsplit=1)
             if not (days or times):
-                raise ValueError(part)
+                raise ValueError(span_text)
             for start, end in daily_hours(times) or [(0, DAY_MINUTES)]:
                 spans.append(WeeklySpan(days=_days(days.strip() or "mon-sun"), start_minute=start, end_minute=end))
     except ValueError:
@@ -92,7 +92,7 @@ def read_hours(text: str) -> tuple[WeeklySpan, ...]:
 
 
 def _days(text: str) -> tuple[int, ...]:
-    """Raises ValueError."""
+    """Reads weekdays such as ``mon-fri,sun`` as numbers. Raises ValueError."""
     names, days = [*_DAYS, *(day[:3] for day in _DAYS)], set[int]()
     for part in text.split(","):
         ends = [names.index(name.strip().capitalize()) for name in part.split("-", 1)]
@@ -101,7 +101,7 @@ def _days(text: str) -> tuple[int, ...]:
 
 
 def hours_text(hours: Sequence[WeeklySpan]) -> str:
-    """Returns what :func:`read_hours` reads as these spans."""
+    """Returns the text that :func:`read_hours` reads as these spans."""
     texts = []
     for span in hours:
         days = [_DAYS[day][:3] for day in span.days]

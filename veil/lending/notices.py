@@ -1,6 +1,6 @@
 """Decides which guests have to leave, and by when. Pure.
 
-The inputs are the terms, the time and the guests themselves. The owner's load is none of them, so a notice says nothing of it.
+The inputs are the terms, the time and the guests themselves. The owner's load is no input, so a notice does not reveal it.
 A notice ends with its cause. Its deadline gets later only if the cause does, and earlier if the notice gets shorter.
 """
 
@@ -16,7 +16,7 @@ from veil.lending.terms import Terms
 from veil.types import NOTHING, Figures, together
 
 LATE_S = 5
-"""A notice of a foreseen end may come this much too late without moving that end."""
+"""How late a notice of a foreseen end may be given without moving that end."""
 
 
 class NoticeCause(StrEnum):
@@ -43,7 +43,7 @@ WORDS = {
 
 
 class GuestNotice(Struct, frozen=True):
-    """The guest's grace period begins at the Unix second ``deadline_s``."""
+    """Tells a guest why and when it has to leave. Its grace period begins at the Unix second ``deadline_s``."""
 
     cause: NoticeCause
     deadline_s: int
@@ -72,10 +72,10 @@ def decide_notices(
     """Returns the notices by the names of their places. ``before`` is the last result."""
     notices = {place.name: before[place.name] for place in places if place.is_passing and place.name in before}
     places = [place for place in places if place.name not in notices]
-    unwanted = _unwanted(terms, places, before, is_drained=is_drained)
+    causes = _unwanted_places(terms, places, before, is_drained=is_drained)
     closes_s = closes_at_s(terms.hours, now_s, within_s=terms.notice_s)
     for place in places:
-        ends = [(unwanted[place.name], 0, terms.notice_s)] if place.name in unwanted else []
+        ends = [(causes[place.name], 0, terms.notice_s)] if place.name in causes else []
         if closes_s is not None:
             ends.append((NoticeCause.HOURS, closes_s if closes_s > now_s else 0, terms.notice_s))
         if place.stay.is_ending(terms, now_s):
@@ -83,16 +83,16 @@ def decide_notices(
         earliest_s = now_s + terms.notice_s
         if place.name in before:
             earliest_s = min(earliest_s, before[place.name].deadline_s)
-        due = []
+        possible_notices = []
         for cause, end_s, notice_s in ends:
             is_in_time = place.name not in before and end_s >= now_s + notice_s - LATE_S
-            due.append(GuestNotice(cause, end_s if is_in_time else max(end_s, earliest_s)))
-        if due and not place.is_passing:
-            notices[place.name] = min(due, key=lambda notice: notice.deadline_s)
+            possible_notices.append(GuestNotice(cause, end_s if is_in_time else max(end_s, earliest_s)))
+        if possible_notices and not place.is_passing:
+            notices[place.name] = min(possible_notices, key=lambda notice: notice.deadline_s)
     return notices
 
 
-def _unwanted(
+def _unwanted_places(
     terms: Terms, places: Sequence[GuestPlace], before: Mapping[str, GuestNotice], *, is_drained: bool
 ) -> dict[str, NoticeCause]:
     """Returns the places that the terms exclude now. Each rule counts only the places that the rules before it have left."""
@@ -104,42 +104,49 @@ def _unwanted(
             causes[place.name] = NoticeCause.NO_DATA
 
     def rank(place: GuestPlace) -> tuple[bool, bool, bool, int, str]:
-        """The first keeps its room. Notices stay where they are; then go unused places, guests that can move, the newest."""
+        """Sorts the places that keep their room first.
+
+        The first to lose it are places that have a notice already, then unused places, guests that can move, and the newest.
+        """
         return place.name in before, not place.has_begun, place.can_move, place.stay.since_s, place.name
 
-    def left() -> list[GuestPlace]:
+    def remaining_places() -> list[GuestPlace]:
         return sorted((place for place in places if place.name not in causes), key=rank)
 
     for organisation, quota in terms.quotas.items():
-        own = [place for place in left() if place.organisation == organisation]
-        causes |= dict.fromkeys(_beyond(quota, own, before), NoticeCause.QUOTA)
+        organisation_places = [place for place in remaining_places() if place.organisation == organisation]
+        causes |= dict.fromkeys(_over_limit(quota, organisation_places, before), NoticeCause.QUOTA)
     if terms.share is not None:
-        causes |= dict.fromkeys(_beyond(terms.share, left(), before), NoticeCause.SHARE)
-        modest_first = sorted(left(), key=lambda place: place.used_disk_bytes > place.figures.disk_bytes)
-        using = [replace(place, figures=replace(NOTHING, disk_bytes=place.used_disk_bytes)) for place in modest_first]
-        causes |= dict.fromkeys(_overflow(terms.share, using, before), NoticeCause.SHARE)
+        causes |= dict.fromkeys(_over_limit(terms.share, remaining_places(), before), NoticeCause.SHARE)
+        within_request_first = sorted(remaining_places(), key=lambda place: place.used_disk_bytes > place.figures.disk_bytes)
+        by_usage = [replace(place, figures=replace(NOTHING, disk_bytes=place.used_disk_bytes)) for place in within_request_first]
+        causes |= dict.fromkeys(_overflow(terms.share, by_usage, before), NoticeCause.SHARE)
     return causes
 
 
-def _beyond(limit: Figures, places: Sequence[GuestPlace], before: Mapping[str, GuestNotice]) -> list[str]:
-    """Returns the places beyond the limit by their requests, then by the memory that they use: no kernel can take that back."""
+def _over_limit(limit: Figures, places: Sequence[GuestPlace], before: Mapping[str, GuestNotice]) -> list[str]:
+    """Returns the places that exceed the limit: first by their requests, then by the memory that they use.
+
+    Used memory counts because the kernel cannot take it back.
+    """
     names = _overflow(limit, places, before)
     rest = [place for place in places if place.name not in names]
     rest.sort(key=lambda place: place.used_memory_bytes > place.figures.memory_bytes)
-    using = [replace(place, figures=replace(NOTHING, memory_bytes=place.used_memory_bytes)) for place in rest]
-    return names + _overflow(limit, using, before)
+    by_usage = [replace(place, figures=replace(NOTHING, memory_bytes=place.used_memory_bytes)) for place in rest]
+    return names + _overflow(limit, by_usage, before)
 
 
 def _overflow(room: Figures, places: Sequence[GuestPlace], before: Mapping[str, GuestNotice]) -> list[str]:
     """Fills the room in order, and returns the places that do not fit.
 
-    Room that is passing causes no notice, and ends none either: otherwise each rollout of a neighbour would restart the deadline.
+    The room of a stopping replica (``is_passing``) causes no notice, and ends none either. Otherwise each rollout of a neighbour
+    would restart the deadline.
     """
-    passing, names = together(place.figures for place in places if place.is_passing), []
+    passing_room, names = together(place.figures for place in places if place.is_passing), []
     for place in places:
         if place.is_passing:
             continue
-        if place.figures.without(room.without(passing) if place.name in before else room) == NOTHING:
+        if place.figures.without(room.without(passing_room) if place.name in before else room) == NOTHING:
             room = room.without(place.figures)
         else:
             names.append(place.name)

@@ -29,9 +29,9 @@ class _Resource:
     parse: Callable[[str], int]
     show: Callable[[int], str]
     step: int
-    """A percentage is rounded down to a multiple of it."""
+    """A percentage is rounded down to a multiple of this amount."""
     least: int
-    """No container runs in a share with less."""
+    """The smallest amount with which a container can run in a share."""
 
     def of(self, figures: Figures) -> int:
         return int(getattr(figures, self.field))
@@ -53,9 +53,9 @@ class LendableMachine:
     """Says what a share is taken from."""
 
     size: Figures
-    """The machine, within VEIL_CAPACITY_*."""
+    """The machine's resources, limited by VEIL_CAPACITY_*."""
     most: Figures
-    """Its size without what the system needs."""
+    """The most that can be lent: ``size`` without what the system needs."""
     spare_disk_bytes: int
     """How much of the disk can be set aside now."""
 
@@ -69,11 +69,11 @@ def read_share(text: str, machine: LendableMachine, present: Figures | None = No
         return None
     if text.strip() in ("nothing", "none", "0"):
         return NOTHING
-    part, named = _read(text, machine.size, machine.most)
+    part, named_amounts = _read(text, machine.size, machine.most)
     if part is None and present is not None and present != NOTHING:
-        share = replace(present, **named)
+        share = replace(present, **named_amounts)
     else:
-        share = replace(_part_of(machine, _fraction(PROPOSED) if part is None else part), **named)
+        share = replace(_part_of(machine, _read_percentage(PROPOSED) if part is None else part), **named_amounts)
     for name, resource in _RESOURCES.items():
         if share != NOTHING and resource.of(share) < resource.least:
             raise InvalidInput(
@@ -84,7 +84,10 @@ def read_share(text: str, machine: LendableMachine, present: Figures | None = No
 
 
 def _part_of(machine: LendableMachine, part: Fraction) -> Figures:
-    """A disk that is partly full gives a power of two, which says little of how full it is."""
+    """Returns a fraction of the machine.
+
+    If the disk is too full for that, its amount is rounded down to a power of two, which reveals little of how full it is.
+    """
     share = Figures(**_parts(part, machine.size, machine.most))
     spare_bytes = int(machine.spare_disk_bytes * part)
     if share.disk_bytes <= spare_bytes:
@@ -94,8 +97,8 @@ def _part_of(machine: LendableMachine, part: Fraction) -> Figures:
 
 def read_quota(text: str, share: Figures, present: Figures = NO_QUOTA) -> Figures:
     """Returns the ``present`` quota with the amounts of the text, whose percentages refer to ``share``. Raises InvalidInput."""
-    part, named = _read(text, share, share)
-    return replace(present, **({} if part is None else _parts(part, share, share)) | named)
+    part, named_amounts = _read(text, share, share)
+    return replace(present, **({} if part is None else _parts(part, share, share)) | named_amounts)
 
 
 def _parts(part: Fraction, whole: Figures, most: Figures) -> dict[str, int]:
@@ -107,25 +110,25 @@ def _parts(part: Fraction, whole: Figures, most: Figures) -> dict[str, int]:
 
 def _read(text: str, whole: Figures, most: Figures) -> tuple[Fraction | None, dict[str, int]]:
     """Returns the percentage that names no resource, and the named amounts by field."""
-    part, named = None, dict[str, int]()
+    part, named_amounts = None, dict[str, int]()
     for item in re.split(r"[,\s]+", text.strip()):
         name, is_named, value = item.partition("=")
         if not is_named and item.endswith("%") and part is None:
-            part = _fraction(item)
+            part = _read_percentage(item)
             continue
         resource = _RESOURCES.get({"gpu": "gpus", "cpus": "cpu"}.get(name, name))
         if resource is None or not is_named:
             raise InvalidInput(f"cannot read {item!r}", hint=did_you_mean(name, _RESOURCES) + _FORMS)
-        if resource.field in named:
+        if resource.field in named_amounts:
             raise InvalidInput(f"{name} is given twice", hint="give one amount for each resource")
-        amount = _parts(_fraction(value), whole, most)[resource.field] if value.endswith("%") else resource.parse(value)
+        amount = _parts(_read_percentage(value), whole, most)[resource.field] if value.endswith("%") else resource.parse(value)
         if 0 < amount < resource.step:
             raise InvalidInput(f"{item} is only {amount} bytes", hint=f"add a unit, as in {name}=8Gi")
-        named[resource.field] = amount
-    return part, named
+        named_amounts[resource.field] = amount
+    return part, named_amounts
 
 
-def _fraction(text: str) -> Fraction:
+def _read_percentage(text: str) -> Fraction:
     if not re.fullmatch(r"[0-9]{1,3}(\.[0-9]{1,3})?%", text) or Fraction(text[:-1]) > 100:
         raise InvalidInput(f"{text!r} is not a percentage", hint="write one from 0% to 100%")
     return Fraction(text[:-1]) / 100
@@ -139,8 +142,8 @@ def check_room(share: Figures, machine: LendableMachine, *, owner_holds: Figures
             continue
         size, limit = (resource.show(resource.rounded(amount)) for amount in (resource.of(machine.size), possible))
         refusal = f"cannot lend {name}={resource.show(wanted)}: this node has {size}"
-        if kept := resource.of(machine.size) - most:
-            refusal += f", of which the system needs {resource.show(kept)}"
+        if system_needs := resource.of(machine.size) - most:
+            refusal += f", of which the system needs {resource.show(system_needs)}"
         if wanted > most:
             raise Conflict(refusal, hint=f"lend at most {name}={limit}, or raise VEIL_CAPACITY_* if the machine has more")
         raise Conflict(
@@ -157,7 +160,7 @@ def amounts_of(figures: Figures) -> dict[str, str]:
 
 
 def share_text(share: Figures | None) -> str:
-    """Returns what :func:`read_share` reads as this share."""
+    """Returns the text that :func:`read_share` reads as this share."""
     if share is None or share == NOTHING:
         return FREE if share is None else "nothing"
     return ",".join(f"{name}={amount}" for name, amount in amounts_of(share).items())

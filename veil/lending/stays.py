@@ -14,7 +14,10 @@ AWAY_S = 3600
 
 
 class Stay(Struct, frozen=True):
-    """Times are Unix seconds. ``since_s`` moves forward by each absence, and ``left_s`` is None while the workload is here."""
+    """Records how long a workload has been here, in Unix seconds.
+
+    ``since_s`` moves forward by the length of each absence, and ``left_s`` is None while the workload is here.
+    """
 
     since_s: int
     left_s: int | None = None
@@ -26,7 +29,10 @@ class Stay(Struct, frozen=True):
 
 
 def stay_notice_s(terms: Terms) -> int:
-    """Returns the notice before the end of a stay. A guest under notice moves, so it takes at most half of the stay."""
+    """Returns how long before the end of a stay the notice comes.
+
+    That is at most half of the stay, because a guest starts to move when it gets notice.
+    """
     return min(terms.notice_s, terms.longest_stay_s // 2)
 
 

@@ -14,7 +14,7 @@ NOTICE_S = 300
 DURATION_MAX_S = 366 * 86400
 
 UNLIMITED = 1 << 62
-"""Stands in a quota for a resource that the operator has not limited."""
+"""A quota has this amount for a resource that the operator has not limited."""
 
 _Duration = Annotated[int, Meta(ge=0, le=DURATION_MAX_S)]
 
@@ -32,7 +32,7 @@ class Terms(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     hours: tuple[WeeklySpan, ...] = ()
     """When guests may run; empty for always."""
     longest_stay_s: _Duration = 0
-    """How long one guest may run; 0 for any time."""
+    """How long one guest may run; 0 for no limit."""
     notice_s: _Duration = NOTICE_S
 
     def __post_init__(self) -> None:
