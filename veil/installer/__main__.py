@@ -37,13 +37,13 @@ def install(from_deb: bool) -> None:
     """Install this folder's Veil in /opt/veil, or update the one there and restart its services."""
     _check_caller(from_deb)
     services = services_in_use()
-    others = _running_directories() - {service.directory.resolve() for service in services}
+    other_directories = _running_directories() - {service.directory.resolve() for service in services}
     update(INSTALLATION, Path(sys.prefix), services, from_deb=from_deb)
-    for directory in sorted(others):
+    for directory in sorted(other_directories):
         print_warning(f"the node in {directory} runs without Veil's units, and its programs were replaced: restart it now")
     if advice := kernel_advice():
         print_warning(f"with this kernel a node accepts only your own workloads by default. To lend the machine, {advice}")
-    if not services and not others:
+    if not services and not other_directories:
         click.echo("next: `veil found NAME` founds a cluster, and `veil join LINE` joins one")
 
 
@@ -78,8 +78,8 @@ def _running_directories() -> set[Path]:
     for process in veil_processes():
         with suppress(psutil.Error, IndexError):
             python = Path(psutil.Process(process.id.pid).cmdline()[0])
-            is_roots = process.variables is not None  # another user must not choose what root resets
-            if is_roots and process.command in (NODE, CHAIN) and INSTALLATION.holds(python.parent):
+            belongs_to_root = process.variables is not None  # another user must not choose what root resets
+            if belongs_to_root and process.command in (NODE, CHAIN) and INSTALLATION.holds(python.parent):
                 directories.add(process.directory)
     return directories
 

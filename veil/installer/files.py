@@ -40,15 +40,18 @@ class Installation:
         return any(path.resolve().is_relative_to(self.prefix.resolve() / entry) for entry in ENTRIES)
 
     def stage(self, source: Path, *, may_link: bool) -> None:
-        """Puts the release in ``source`` beside the installed one. ``may_link``: only root can change the files there."""
+        """Puts the release in ``source`` beside the installed one.
+
+        ``may_link`` allows hard links. Pass it only if no user but root can change the files in ``source``.
+        """
         self.clean()
-        _copy(source, staged := self.prefix / ".new", may_link=may_link)
-        (staged / "ssl").mkdir(exist_ok=True)
-        (staged / "ssl/cert.pem").symlink_to(next(filter(os.path.exists, AUTHORITIES), AUTHORITIES[0]))
+        _copy(source, staging := self.prefix / ".new", may_link=may_link)
+        (staging / "ssl").mkdir(exist_ok=True)
+        (staging / "ssl/cert.pem").symlink_to(next(filter(os.path.exists, AUTHORITIES), AUTHORITIES[0]))
         os.sync()
 
     def switch(self) -> None:
-        """Moves the staged release into place. After an interruption, a new :meth:`stage` and this complete it."""
+        """Moves the staged release into place. After an interruption, call :meth:`stage` and this method again."""
         (old := self.prefix / ".old").mkdir()
         for entry in ENTRIES:
             for origin, target in ((self.prefix, old), (self.prefix / ".new", self.prefix)):
@@ -61,7 +64,7 @@ class Installation:
             _delete(self.prefix / name)
 
     def add_local_files(self) -> None:
-        """Gives the system the command, the units and the completions, where no .deb does."""
+        """Installs the command, the units and the completions below ``local``, for an installation without the .deb."""
         for place in SYSTEM_FILES:
             self._local_path(place).parent.mkdir(parents=True, exist_ok=True)
             shutil.copyfile(self.prefix / place, self._local_path(place))
@@ -70,7 +73,10 @@ class Installation:
         command.symlink_to(self.prefix / "bin/veil")
 
     def remove_local_files(self) -> None:
-        """Leaves the command's link, which operators' scripts may name."""
+        """Removes the units and the completions below ``local``.
+
+        It leaves the command's link, which operators' scripts may name.
+        """
         for place in SYSTEM_FILES:
             _delete(self._local_path(place))
 
@@ -89,7 +95,10 @@ class Installation:
 
 
 def _copy(source: Path, target: Path, *, may_link: bool) -> None:
-    """dpkg replaces a file by renaming a new one, so a hard link keeps the old bytes, and takes no room until then."""
+    """Copies a tree, with hard links if ``may_link``.
+
+    dpkg replaces a file by renaming a new one, so a hard link keeps the old bytes, and takes no room until then.
+    """
     if source.is_symlink():
         target.symlink_to(source.readlink())
     elif source.is_dir():

@@ -83,7 +83,7 @@ def new_faults(before: Mapping[str, str], now: Mapping[str, str]) -> list[str]:
 
 
 def services_in_use() -> list[RunningService]:
-    """Returns the chain's service first. veil-containers is none of them: a restart of it would stop the containers."""
+    """Returns the services in use, the chain's first. It leaves out veil-containers, whose restart would stop the containers."""
     services = []
     for unit in (CHAIN_UNIT, NODE_UNIT):
         if (directory := units.unit_directory(unit)) and units.is_in_use(unit):

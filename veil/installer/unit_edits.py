@@ -13,20 +13,20 @@ class UnitLine(NamedTuple):
 
 
 def carry_edits(old: str, edited: str, new: str) -> str:
-    """Returns ``new`` with the changes that made ``edited`` of ``old``. Added lines go to the end of their section.
+    """Returns ``new`` with the changes that turned ``old`` into ``edited``. Added lines go to the end of their section.
 
-    A setting with a line that the operator has changed or removed stays wholly the operator's.
+    If the operator has changed or removed a line of a setting, only the operator's lines of that setting are kept.
     """
     old_lines, edited_lines, new_lines = map(_read, (old, edited, new))
-    replaced = {(line.section, line.key) for line in old_lines if line.key not in ("", "[") and line not in edited_lines}
-    if not replaced and set(edited_lines) <= {*old_lines, *new_lines}:
+    edited_settings = {(line.section, line.key) for line in old_lines if line.key not in ("", "[") and line not in edited_lines}
+    if not edited_settings and set(edited_lines) <= {*old_lines, *new_lines}:
         return new
     sections = defaultdict[str, list[str]](list)
     for line in new_lines:
-        if (line.section, line.key) not in replaced:
+        if (line.section, line.key) not in edited_settings:
             sections[line.section].append(line.text)
     for line in edited_lines:
-        if (line.section, line.key) in replaced or line not in (*old_lines, *new_lines):
+        if (line.section, line.key) in edited_settings or line not in (*old_lines, *new_lines):
             sections[line.section].append(line.text)
     return "\n\n".join("\n".join(lines) for lines in sections.values()) + "\n"
 

@@ -17,7 +17,10 @@ from veil.wire.compatibility import release_of
 
 
 def update(installation: Installation, source: Path, services: Sequence[RunningService], *, from_deb: bool) -> None:
-    """Returns when ``services`` work on the release in ``source``. It can run again. Raises VeilError, OSError."""
+    """Installs the release in ``source``, and returns when ``services`` work on it.
+
+    It can run again. Raises VeilError, OSError.
+    """
     steps = Steps()
     with steps.step(f"Veil {__version__} accepts this machine's configuration"):
         _check(installation, services)
@@ -25,14 +28,14 @@ def update(installation: Installation, source: Path, services: Sequence[RunningS
     try:
         with steps.step(f"it is installed in {installation.prefix}"):
             installation.stage(source, may_link=from_deb)
-            plain_copies = _update_unit_copies(installation, source)
+            unedited_copies = _update_unit_copies(installation, source)
             with _stopped(services):
                 installation.switch()
                 if from_deb:
                     installation.remove_local_files()
                 else:
                     installation.add_local_files()
-                _remove_unit_copies(plain_copies)
+                _remove_unit_copies(unedited_copies)
         for service in services:
             with steps.step(f"{service.unit} is back"):
                 service.wait_until_back(faults_before[service])
@@ -42,7 +45,10 @@ def update(installation: Installation, source: Path, services: Sequence[RunningS
 
 @contextmanager
 def _stopped(services: Sequence[RunningService]) -> Iterator[None]:
-    """The chain stops first: its validator takes a while to withdraw, and the node has to be back within a lease."""
+    """Stops the services for the time of the block, and then starts them again.
+
+    The chain stops first: its validator takes a while to withdraw, and the node has to be back within a lease.
+    """
     try:
         for service in services:
             units.systemctl("stop", service.unit)
@@ -80,7 +86,7 @@ def _check(installation: Installation, services: Sequence[RunningService]) -> No
 
 def _update_unit_copies(installation: Installation, source: Path) -> list[Path]:
     """Brings the copies of units up to the new release, and returns those that then equal the package's."""
-    plain_copies = []
+    unedited_copies = []
     for unit in units.ALL_UNITS:
         copy, old, new = units.COPIES / unit, installation.prefix / units.SHIPPED / unit, source / units.SHIPPED / unit
         if copy.is_symlink() or not copy.exists():
@@ -93,8 +99,8 @@ def _update_unit_copies(installation: Installation, source: Path) -> list[Path]:
         replace_file(copy, carry_edits(old_text, copy.read_text(), new_text).encode())
         copy.chmod(0o644)
         if copy.read_text() == new.read_text():
-            plain_copies.append(copy)
-    return plain_copies
+            unedited_copies.append(copy)
+    return unedited_copies
 
 
 def _remove_unit_copies(copies: Sequence[Path]) -> None:

@@ -1,1 +1,1 @@
-"""Saves what only one node's directory has in a file, and makes a directory of that file again."""
+"""Saves a node's irreplaceable files in one backup file, and restores the node's directory from it."""

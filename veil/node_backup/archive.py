@@ -1,4 +1,7 @@
-"""Turns a node's backup into bytes and back: a tar file that begins with `backup.json`, in gzip, whose checksum covers all."""
+"""Turns a node's backup into bytes and back.
+
+The format is a tar file that begins with `backup.json`. It is compressed with gzip, whose checksum covers all of it.
+"""
 
 import gzip
 import io
@@ -13,7 +16,7 @@ from veil.errors import InvalidInput
 HEAD = "backup.json"
 
 Entries = dict[str, bytes | None]
-"""Has the content of each file by its path in the node's directory, and None for a folder."""
+"""Maps each path in the node's directory to the file's content, or to None for a folder."""
 
 
 class BackupHead(msgspec.Struct, frozen=True, tag="node-backup/1"):
@@ -42,7 +45,7 @@ class NodeBackup:
 
     @classmethod
     def from_bytes(cls, packed: bytes) -> "NodeBackup":
-        """Raises InvalidInput."""
+        """Reads what :meth:`to_bytes` wrote. Raises InvalidInput."""
         try:
             with tarfile.open(fileobj=io.BytesIO(gzip.decompress(packed)), mode="r:") as archive:
                 members = [(member.name, _content(archive, member)) for member in archive]

@@ -17,7 +17,7 @@ class FileFate(Enum):
     """A part is saved (:mod:`veil.node_backup.saving`), and the rest is replaceable."""
     REPLACEABLE = auto()
     DATA = auto()
-    """Only a backup of claims replaces it, and both commands say so."""
+    """The file is claims' data, which only a backup of claims saves. The commands for backup and restore both say so."""
     UNKNOWN = auto()
 
 
@@ -70,7 +70,7 @@ def fate_of(name: str) -> FileFate:
 
 
 def fates_in(directory: Path, folder: str = "") -> Iterator[tuple[str, FileFate]]:
-    """Yields each such path that exists, with its fate. Raises OSError."""
+    """Yields each path in the node's directory and in its MIXED_FOLDERS, with its fate. Raises OSError."""
     for path in sorted((directory / folder).iterdir()):
         name = str(path.relative_to(directory))
         yield name, fate_of(name)

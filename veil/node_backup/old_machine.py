@@ -1,4 +1,4 @@
-"""Finds out whether the machine of a backup still runs. Only a yes is certain."""
+"""Finds out whether the machine on which a backup was made still runs. Only the answer "yes" is certain."""
 
 import asyncio
 from collections.abc import Mapping
@@ -22,7 +22,7 @@ async def still_runs(settings: Mapping[str, str], peer: PeerId) -> bool:
             _, mesh = await asyncio.open_connection(host, mesh_port)  # noqa: TID251 - the operator's own machine
             mesh.close()
             _, services = await asyncio.open_connection(host, port, ssl=client_context())  # noqa: TID251 - the same machine
-            shown = peer_of(services)
+            proven_peer = peer_of(services)
             services.transport.abort()
-            return shown == peer
+            return proven_peer == peer
     return False

@@ -26,7 +26,7 @@ def at_address(settings: Mapping[str, str], old: str, new: TcpAddress) -> dict[s
         if host.strip("[]") == old:
             moved[name] = f"[{new.host}]:{port}" if new.kind == "ip6" else f"{new.host}:{port}"
     names = [name.strip() for name in settings.get("VEIL_API_NAMES", "").split(",")]
-    if old in names and old != new.host:  # the old one stays in the certificate, for kubeconfigs that still reach it
+    if old in names and old != new.host:  # the old name stays in the certificate, for kubeconfigs that still reach it
         names.insert(names.index(old), new.host)
         moved["VEIL_API_NAMES"] = ",".join(dict.fromkeys(names))
     if is_dev_machine(old) and "VEIL_CHAIN_RPC" in settings:
@@ -36,5 +36,5 @@ def at_address(settings: Mapping[str, str], old: str, new: TcpAddress) -> dict[s
 
 def in_directory(settings: Mapping[str, str], old: str, new: str) -> dict[str, str]:
     """Returns the settings with each path below ``old`` moved to ``new``."""
-    below = re.compile(rf"(?<![^,=\s]){re.escape(old)}(?=/|$)")
-    return {name: below.sub(lambda _: new, value) for name, value in settings.items()}
+    old_prefix = re.compile(rf"(?<![^,=\s]){re.escape(old)}(?=/|$)")
+    return {name: old_prefix.sub(lambda _: new, value) for name, value in settings.items()}

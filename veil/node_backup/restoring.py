@@ -1,7 +1,7 @@
 """Stores a backup's files in a directory, all or none.
 
-The directory may be a mount point, so no rename can do that. Instead `peer.key` comes last, without which no service starts, and
-a mark lets the same restore go on after an interruption.
+The directory may be a mount point, so a rename cannot make this atomic. Instead `peer.key`, without which no service starts, is
+written last, and a mark file lets the same restore continue after an interruption.
 """
 
 import os
@@ -20,7 +20,7 @@ from veil.wire.codec import sha256
 
 MARK = "restoring"
 _KEY = "peer.key"
-_THERE_BEFORE = (".", "lost+found", "containerd", LOCK_FILE)
+_ALLOWED_PREFIXES = (".", "lost+found", "containerd", LOCK_FILE)
 
 
 def is_half_restored(directory: Path) -> bool:
@@ -28,7 +28,7 @@ def is_half_restored(directory: Path) -> bool:
 
 
 class RestoredDirectory:
-    """Takes one backup into ``directory``. Methods raise Conflict and OSError."""
+    """Restores one backup into ``directory``. Methods raise Conflict and OSError."""
 
     def __init__(self, directory: Path, backup: NodeBackup) -> None:
         self._directory = directory
@@ -37,20 +37,20 @@ class RestoredDirectory:
 
     @property
     def has_files(self) -> bool:
-        """True if an interrupted run has stored them all. The node may have used them since."""
-        return self._holds(MARK, self._mark) and self._holds(_KEY, self._key)
+        """True if an interrupted restore has stored all files. The node may have used them since."""
+        return self._has_content(MARK, self._mark) and self._has_content(_KEY, self._key)
 
     def require_unused(self) -> None:
-        """Allows claims' data, a containerd, and the remains of this restore."""
-        if is_half_restored(self._directory) and self._holds(MARK, self._mark):
+        """Raises Conflict if the directory is in use. It may have claims' data, a containerd, and the remains of this restore."""
+        if is_half_restored(self._directory) and self._has_content(MARK, self._mark):
             return
         for path in sorted(self._directory.glob("*")):
-            if not path.name.startswith(_THERE_BEFORE) and fate_of(path.name) is not FileFate.DATA:
+            if not path.name.startswith(_ALLOWED_PREFIXES) and fate_of(path.name) is not FileFate.DATA:
                 hint = "name a new --dir, or stop its services and move all but claims/ and share.img away"
                 raise Conflict(f"{self._directory} is in use: it has {path.name}", hint=hint)
 
     def store(self, entries: Entries) -> None:
-        """Also tells the node and the chain's service that their files are outdated."""
+        """Writes the files, with marks that tell the node and the chain's service that their files are outdated."""
         entries = entries | {f"claims-made/{RESTORED_MARK}": b""}
         if "chain/genesis" in entries:
             chain = ChainFiles(self._directory)
@@ -59,11 +59,11 @@ class RestoredDirectory:
         with only_node(self._directory):
             self.require_unused()
             self._directory.chmod(0o700)
-            before = set(os.listdir(self._directory))
+            names_before = set(os.listdir(self._directory))
             try:
                 self._write(entries)
             except BaseException:
-                self._remove(set(os.listdir(self._directory)) - before)
+                self._remove(set(os.listdir(self._directory)) - names_before)
                 raise
 
     def finish(self) -> None:
@@ -84,7 +84,7 @@ class RestoredDirectory:
             else:
                 path.unlink()
 
-    def _holds(self, name: str, content: bytes) -> bool:
+    def _has_content(self, name: str, content: bytes) -> bool:
         with suppress(FileNotFoundError):
             return (self._directory / name).read_bytes() == content
         return False

@@ -1,7 +1,7 @@
 """Reads a backup from the directory of a node, which may be running.
 
-The node replaces its files in one step or appends lines to them. So if no file was replaced during the reading, all are of one
-moment.
+The node replaces its files in one step or appends lines to them. So if no file was replaced during the reading, all files are
+from the same moment.
 """
 
 import os
@@ -59,9 +59,9 @@ def named_files(settings: Mapping[str, str]) -> Iterator[tuple[str, Path]]:
 def _read_at_one_moment(directory: Path) -> Entries:
     for _ in range(READINGS_MAX):
         with suppress(FileNotFoundError):
-            before = _inodes(directory)
-            entries = {name: _read(directory, name) for name in before}
-            if _inodes(directory) == before:
+            inodes_before = _inodes(directory)
+            entries = {name: _read(directory, name) for name in inodes_before}
+            if _inodes(directory) == inodes_before:
                 return entries
     raise Unavailable(f"the files in {directory} change faster than they can be read", hint="run the command again")
 
@@ -83,8 +83,8 @@ def _inodes(directory: Path) -> dict[str, int]:
 def _tree(path: Path) -> Iterator[Path]:
     yield path
     if path.is_dir():
-        for inner in sorted(path.iterdir()):
-            yield from _tree(inner)
+        for child in sorted(path.iterdir()):
+            yield from _tree(child)
 
 
 def _is_small_and_plain(root: Path) -> bool:
@@ -120,12 +120,12 @@ def _small_blobs(directory: Path) -> Entries:
 
 
 def _warnings(directory: Path, entries: Entries) -> Iterator[str]:
-    named = {path: setting for setting, path in named_files(read_env_file(directory / ENV_FILE))}
-    for path, setting in named.items():
+    settings_by_path = {path: setting for setting, path in named_files(read_env_file(directory / ENV_FILE))}
+    for path, setting in settings_by_path.items():
         if os.path.relpath(path, directory) not in entries:
             yield f"{path} ({setting}) is not in the backup, and a restore needs it: save it yourself"
     for name, fate in fates_in(directory):
-        if fate is FileFate.UNKNOWN and directory / name not in named:
+        if fate is FileFate.UNKNOWN and directory / name not in settings_by_path:
             outcome = "in the backup" if name in entries else "too large for the backup, or no plain file: save it yourself"
             yield f"Veil does not know {directory / name}. It is {outcome}"
     if (chain := ChainFiles(directory)).genesis.exists() and not chain.read_peers():

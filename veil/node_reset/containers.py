@@ -1,7 +1,7 @@
 """Stops and deletes the containers of a stopped node, and what their runtime keeps for them.
 
 Nodes may share containerd, its namespace and their parent cgroup. A container is this node's if it logs into its directory.
-What nodes share goes with the last of them.
+What nodes share is removed with the last of them.
 """
 
 import asyncio
@@ -39,7 +39,7 @@ _GROUPS = ("guests", "own", "services", "answers")
 
 
 async def remove_containers(footprint: Footprint) -> list[str]:
-    """Returns what is left. Raises VeilError while containers may still run."""
+    """Removes the node's containers, and returns what is left. Raises VeilError while containers may still run."""
     settings = footprint.settings
     if settings.runtime == "containerd":
         return await _remove_from_containerd(footprint)
@@ -52,19 +52,19 @@ async def remove_containers(footprint: Footprint) -> list[str]:
 
 
 async def _remove_from_containerd(footprint: Footprint) -> list[str]:
-    private = _private_containerd(footprint)
-    if private is not None and private.has_containers():
-        await private.start()
-    left = []
-    if footprint.has_run and (private is None or private.process is not None):
-        left = await _empty_namespace(footprint)
-    if private is not None:
-        await private.stop()
-        await asyncio.to_thread(remove_tree, private.directory / "root")
+    own_containerd = _private_containerd(footprint)
+    if own_containerd is not None and own_containerd.has_containers():
+        await own_containerd.start()
+    leftovers = []
+    if footprint.has_run and (own_containerd is None or own_containerd.process is not None):
+        leftovers = await _empty_namespace(footprint)
+    if own_containerd is not None:
+        await own_containerd.stop()
+        await asyncio.to_thread(remove_tree, own_containerd.directory / "root")
     await asyncio.to_thread(_end_carriers, footprint.directory)
     if footprint.has_run and not footprint.neighbours:
         await asyncio.to_thread(unload_unused_profile)
-    return left
+    return leftovers
 
 
 def _private_containerd(footprint: Footprint) -> PrivateContainerd | None:
@@ -72,20 +72,20 @@ def _private_containerd(footprint: Footprint) -> PrivateContainerd | None:
     home = footprint.directory / "containerd"
     if not (home / "snapshotter").is_file():
         return None
-    named = footprint.settings.containerd_socket.parent  # its cgroup's name depends on the spelling
-    return PrivateContainerd(named if named.resolve() == home else home, home.with_suffix(".log"))
+    configured_home = footprint.settings.containerd_socket.parent  # its cgroup's name depends on how the path is spelled
+    return PrivateContainerd(configured_home if configured_home.resolve() == home else home, home.with_suffix(".log"))
 
 
 async def _empty_namespace(footprint: Footprint) -> list[str]:
-    settings, left = footprint.settings, []
+    settings, leftovers = footprint.settings, []
     connection = ContainerdConnection(settings.containerd_socket, settings.containerd_namespace)
     try:
         records = await _records(connection, footprint.directory)
         if own := [record for record in records or () if _is_own(record, settings)]:
-            settings = replace(settings, cgroup_parent=_parent_of(own[0]), containerd_snapshotter=own[0].snapshotter)
+            settings = replace(settings, cgroup_parent=_cgroup_parent_of(own[0]), containerd_snapshotter=own[0].snapshotter)
             for name in {record.labels[LABEL_NODE] for record in own}:
                 await _stop_gracefully(replace(settings, name=name))
-            left += await _delete(settings, {record.id for record in own})
+            leftovers += await _delete(settings, {record.id for record in own})
         is_shared = len(records or ()) > len(own) or footprint.shares("containerd_socket", "containerd_namespace")
         if is_shared:
             log.warning("containerd's namespace %s stays with its images, because others use it", connection.namespace)
@@ -95,12 +95,15 @@ async def _empty_namespace(footprint: Footprint) -> list[str]:
         await connection.close()
     await asyncio.to_thread(_end_carriers, footprint.directory)
     if not is_shared and (records is not None or not _has_containers(settings.cgroup_parent)):
-        left += await asyncio.to_thread(_remove_folders_and_cgroups, replace(footprint, settings=settings))
-    return left
+        leftovers += await asyncio.to_thread(_remove_folders_and_cgroups, replace(footprint, settings=settings))
+    return leftovers
 
 
 async def _records(connection: ContainerdConnection, directory: Path) -> list[Any] | None:
-    """Returns None where containerd is off or uninstalled, and the node runs nothing. Raises RuntimeUnavailable."""
+    """Returns containerd's records of containers.
+
+    Returns None if containerd is off or uninstalled and the node runs nothing. Raises RuntimeUnavailable.
+    """
     try:
         return list((await connection.call("containers", "List")).containers)
     except RuntimeUnavailable as error:
@@ -120,7 +123,7 @@ def _is_own(record: Any, settings: NodeSettings) -> bool:
     return has_moved or output.is_relative_to((settings.directory / "logs").resolve())
 
 
-def _parent_of(record: Any) -> str:
+def _cgroup_parent_of(record: Any) -> str:
     group = Path(limits_of(record)[0]).parent
     return str(group.parent if group.name in _GROUPS else group)
 
@@ -141,15 +144,15 @@ async def _stop_gracefully(settings: NodeSettings) -> None:
 async def _delete(settings: NodeSettings, ids: Collection[str] | None = None) -> list[str]:
     """Deletes these containers, or all that the runtime lists. Returns what is left."""
 
-    async def present() -> list[str]:
+    async def remaining_ids() -> list[str]:
         return [container.id for container in await runtime.list() if ids is None or container.id in ids]
 
     runtime = make_runtime(settings, for_containers=False)
     await runtime.start_driver()
     try:
-        for id in await present():
+        for id in await remaining_ids():
             await runtime.delete(id)
-        return [f"container {id}" for id in await present()]
+        return [f"container {id}" for id in await remaining_ids()]
     finally:
         await runtime.close()
 
@@ -160,7 +163,10 @@ def _end_carriers(directory: Path) -> None:
 
 
 def _remove_folders_and_cgroups(footprint: Footprint) -> list[str]:
-    """The parent cgroup may be the operator's, with other programs in it. Returns what is left."""
+    """Removes the runtime's folders and cgroups, and returns what is left.
+
+    The parent cgroup is removed only if it is empty, because it may be the operator's, with other programs in it.
+    """
     settings = footprint.settings
     socket, namespace, parent = settings.containerd_socket, settings.containerd_namespace, settings.cgroup_parent
     remove_folders(socket, namespace, parent)
@@ -172,5 +178,5 @@ def _remove_folders_and_cgroups(footprint: Footprint) -> list[str]:
         for root in cgroup_roots():
             with suppress(OSError):
                 os.rmdir(f"{root}/{parent}")
-    left = [f"cgroup {group}" for group in groups if any(os.path.isdir(f"{root}/{group}") for root in cgroup_roots())]
-    return left + [f"folder {folder}" for folder in folders_of(socket, namespace)]
+    leftovers = [f"cgroup {group}" for group in groups if any(os.path.isdir(f"{root}/{group}") for root in cgroup_roots())]
+    return leftovers + [f"folder {folder}" for folder in folders_of(socket, namespace)]

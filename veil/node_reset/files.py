@@ -17,7 +17,10 @@ from veil.runtime.machine.mounts import mounts_below
 from veil.settings.node import NodeSettings
 
 _RECORDS = "claims-made"
-"""With these records a node tells a claim whose data is gone from a new one. They stay as long as keys or claims do."""
+"""This folder's records let a node distinguish a claim whose data is gone from a new one.
+
+They stay as long as keys or claims do.
+"""
 
 
 def claim_folders(directory: Path) -> list[Path]:

@@ -1,4 +1,4 @@
-"""Finds out where on the machine a node has its things, also if its settings are broken or gone."""
+"""Finds out what a node has put on its machine, also if its settings are broken or gone."""
 
 import os
 from collections.abc import Mapping
@@ -24,13 +24,13 @@ MARKS = ("founding", "claims-made", "share.img", "chain/genesis", "operator.key"
 class Footprint:
     settings: NodeSettings
     warnings: tuple[str, ...]
-    """Which settings cannot be read."""
+    """A warning for each setting that cannot be read."""
     neighbours: tuple[NodeSettings, ...]
     """The other nodes that run on this machine."""
     is_node: bool
-    """False for a directory that Veil has not made. Another program's may have folders of the same names."""
+    """False for a directory that Veil has not made. Another program's directory may have folders of the same names."""
     has_run: bool
-    """False if no node has run there, so that whatever its settings name is another node's."""
+    """False if no node has run in the directory. Whatever its settings name then belongs to another node."""
 
     @property
     def directory(self) -> Path:
@@ -43,11 +43,14 @@ class Footprint:
 
 
 def find_footprint(directory: Path) -> Footprint:
-    """Call it while the node runs: it may have settings in its environment. Raises Unavailable, ConfigInvalid, OSError."""
+    """Returns the footprint of the node in ``directory``. Raises Unavailable, ConfigInvalid, OSError.
+
+    Call it before the node is stopped, because the node may have settings in its environment.
+    """
     directory = directory.resolve()
     nodes = [process for process in veil_processes() if process.command == NODE]
-    running = {node.directory: node.variables for node in nodes if node.variables is not None}
-    settings, warnings = _usable_settings(directory, {**unit_variables(directory), **os.environ, **running.pop(directory, {})})
+    node_envs = {node.directory: node.variables for node in nodes if node.variables is not None}
+    settings, warnings = _usable_settings(directory, {**unit_variables(directory), **os.environ, **node_envs.pop(directory, {})})
     if shims := shims_of(directory):
         socket, namespace = Path(shims[0].socket), shims[0].namespace
         if socket.resolve() == settings.containerd_socket.resolve():
@@ -58,7 +61,7 @@ def find_footprint(directory: Path) -> Footprint:
     return Footprint(
         settings=settings,
         warnings=tuple(warnings),
-        neighbours=tuple(_usable_settings(other, variables)[0] for other, variables in running.items()),
+        neighbours=tuple(_usable_settings(other, variables)[0] for other, variables in node_envs.items()),
         is_node=is_node,
         has_run=has_remains or (is_node and (directory / "journal.db").exists()),
     )

@@ -24,7 +24,7 @@ from veil.settings.node import NodeSettings
 log = logging.getLogger(__name__)
 
 SETTLE_S = 5.0
-"""The kernel frees links and loop devices a moment after their last use."""
+"""How long the reset waits for the kernel, which frees links and loop devices a moment after their last use."""
 
 _POLL_S = 0.1
 
@@ -45,18 +45,21 @@ async def remove_networks(settings: NodeSettings) -> None:
 
 
 async def remove_networks_and_mounts(footprint: Footprint) -> list[str]:
-    """Returns what is left. What the operator has mounted in the directory stays, such as a disk for claims."""
-    directory, subnet, left = footprint.directory, footprint.settings.network_subnet, []
+    """Removes the node's networks and mounts, and returns what is left.
+
+    What the operator has mounted in the directory stays, such as a disk for claims.
+    """
+    directory, subnet, leftovers = footprint.directory, footprint.settings.network_subnet, []
     root = directory / "networks"
     links = interfaces(root)
     if footprint.has_run and (footprint.settings.runtime == "containerd" or firewall_tables(directory)):
         blocks = passing_blocks(root) | {subnet}
         shared = {other.network_subnet for other in footprint.neighbours} & blocks
-        needed = [block for block in shared if await passing_rules(block, OWN_PORTS)]
+        needed_blocks = [block for block in shared if await passing_rules(block, OWN_PORTS)]
         await remove_networks(footprint.settings)
-        for block in needed:
+        for block in needed_blocks:
             await let_pass(block, OWN_PORTS)
-        left = [f"iptables rule {rule}" for block in blocks - shared for rule in await passing_rules(block, OWN_PORTS)]
+        leftovers = [f"iptables rule {rule}" for block in blocks - shared for rule in await passing_rules(block, OWN_PORTS)]
     for point in reversed(_instances_mounts(directory)):
         unmount(point)
     try:
@@ -64,9 +67,9 @@ async def remove_networks_and_mounts(footprint: Footprint) -> list[str]:
     except OSError as error:
         log.warning("%s: %s", directory / POINT, error.strerror)
     with suppress(RetryError):
-        waiting = AsyncRetrying(retry=retry_if_result(bool), stop=stop_after_delay(SETTLE_S), wait=wait_fixed(_POLL_S))
-        await waiting(asyncio.to_thread, _left_in_kernel, directory, links)
-    return left + _left_in_kernel(directory, links)
+        poll = AsyncRetrying(retry=retry_if_result(bool), stop=stop_after_delay(SETTLE_S), wait=wait_fixed(_POLL_S))
+        await poll(asyncio.to_thread, _left_in_kernel, directory, links)
+    return leftovers + _left_in_kernel(directory, links)
 
 
 def left_processes(directory: Path) -> list[str]:

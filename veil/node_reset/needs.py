@@ -24,7 +24,7 @@ CHAIN_DEADLINE_S = 10.0
 
 
 async def cluster_needs(directory: Path) -> list[str]:
-    """Returns a sentence for each need, with what the operator can do about it."""
+    """Returns a sentence for each thing that the cluster needs this machine for, with what the operator can do about it."""
     needs = await _validator_needs(directory)
     try:
         if (directory / "store.db").exists():
@@ -59,7 +59,7 @@ def _key_needs(directory: Path, projection: Projection, peer: PeerId) -> Iterato
     for row in filter(None, (projection.active_epoch(), projection.next_epoch())):
         try:
             epoch = decode_epoch(BlobStore(directory / "blobs").read(row.digest))
-        except NotFound:  # a holder has fetched it
+        except NotFound:  # a node with a key share would have fetched the epoch
             continue
         if peer in epoch.committee:
             yield (
@@ -82,11 +82,11 @@ def _namespace_needs(directory: Path, projection: Projection, peer: PeerId) -> I
 
 @contextmanager
 def _stored_registry(directory: Path) -> Iterator[Projection]:
-    """Opens a copy, because a projection writes to its file, and the node may still run."""
+    """Opens a copy of the node's projection, because a projection writes to its file, and the node may still run."""
     with TemporaryDirectory() as folder:
         path, source = Path(folder, "store.db"), f"{(directory / 'store.db').as_uri()}?mode=ro"
-        with closing(sqlite3.connect(source, uri=True)) as stored, closing(sqlite3.connect(path)) as copy:
-            stored.backup(copy)
+        with closing(sqlite3.connect(source, uri=True)) as original, closing(sqlite3.connect(path)) as copy:
+            original.backup(copy)
             cluster = dict(copy.execute("SELECT name, value FROM meta")).get("cluster", b"")
         with closing(Projection(path, ClusterId(cluster))) as projection:
             if not projection.nodes():

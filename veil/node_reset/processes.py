@@ -1,4 +1,4 @@
-"""Finds the processes of a node's directory in the kernel's list, which is right after a crash too. All of it blocks."""
+"""Finds the processes of a node's directory in the kernel's process list, which is right after a crash too. All of it blocks."""
 
 import os
 from collections.abc import Iterator, Sequence
@@ -19,7 +19,7 @@ _CARRIER = "veil.services.carrier.process"
 
 @dataclass(frozen=True, slots=True)
 class VeilProcess:
-    """Is a command that runs a machine's service, or is about to start one."""
+    """Describes a `veil` command that runs a machine's service, or is about to start one."""
 
     id: ProcessId
     command: str
@@ -36,16 +36,18 @@ class Shim:
 
 
 def veil_processes() -> list[VeilProcess]:
-    """Returns those of all directories."""
-    found = []
+    """Returns the `veil` processes of all directories on this machine."""
+    processes = []
     for process, id, words in _processes():
         with suppress(psutil.Error):
             if command := _command_in(words):
                 variables = {name: value for name, value in process.environ().items() if name.startswith("VEIL_")}
-                named = option_in(words, "--dir") or variables.get("VEIL_DIR") or DEFAULT_DIRECTORY
-                if _sees_the_same(id, directory := Path(process.cwd(), named).resolve()):
-                    found.append(VeilProcess(id, command, directory, variables if process.uids().real == os.getuid() else None))
-    return found
+                given_directory = option_in(words, "--dir") or variables.get("VEIL_DIR") or DEFAULT_DIRECTORY
+                if _sees_same_directory(id, directory := Path(process.cwd(), given_directory).resolve()):
+                    processes.append(
+                        VeilProcess(id, command, directory, variables if process.uids().real == os.getuid() else None)
+                    )
+    return processes
 
 
 def carriers_of(directory: Path) -> list[ProcessId]:
@@ -56,7 +58,7 @@ def carriers_of(directory: Path) -> list[ProcessId]:
             carriers.append(id)
         elif Path(words[0]).name == "haproxy" and Path(option_in(words, "-f")).resolve().parent == directory / "sites":
             proxies.append(id)
-    return [id for id in (*carriers, *proxies) if _sees_the_same(id, directory)]
+    return [id for id in (*carriers, *proxies) if _sees_same_directory(id, directory)]
 
 
 def shims_of(directory: Path) -> list[Shim]:
@@ -64,7 +66,7 @@ def shims_of(directory: Path) -> list[Shim]:
     shims, logs = [], (directory / "logs").resolve()
     for process, id, words in _processes():
         with suppress(psutil.Error, OSError):
-            is_shim = "containerd-shim" in words[0] and process.uids().real == os.getuid() and _sees_the_same(id, directory)
+            is_shim = "containerd-shim" in words[0] and process.uids().real == os.getuid() and _sees_same_directory(id, directory)
             if is_shim and any(_leads_into(link, logs) for link in Path(f"/proc/{id.pid}/fd").iterdir()):
                 shims.append(Shim(id, option_in(words, "-address"), option_in(words, "-namespace")))
     return shims
@@ -84,10 +86,10 @@ def _processes() -> Iterator[tuple[psutil.Process, ProcessId, list[str]]]:
 
 def _command_in(words: Sequence[str]) -> str:
     """Recognises `python -m veil …` and `python …/veil …`, but neither `sudo` nor a shell around them."""
-    plain = [word for word in words[1:] if not word.startswith("-")]
-    if not Path(words[0]).name.startswith("python") or not plain or Path(plain[0]).name != "veil":
+    positional = [word for word in words[1:] if not word.startswith("-")]
+    if not Path(words[0]).name.startswith("python") or not positional or Path(positional[0]).name != "veil":
         return ""
-    return next((command for command in _COMMANDS if f"{' '.join(plain[1:])} ".startswith(f"{command} ")), "")
+    return next((command for command in _COMMANDS if f"{' '.join(positional[1:])} ".startswith(f"{command} ")), "")
 
 
 def _leads_into(link: Path, directory: Path) -> bool:
@@ -97,7 +99,7 @@ def _leads_into(link: Path, directory: Path) -> bool:
         return False
 
 
-def _sees_the_same(process: ProcessId, directory: Path) -> bool:
+def _sees_same_directory(process: ProcessId, directory: Path) -> bool:
     """False if the process has another directory under that name, as a node in a container has."""
     for path in (directory, *directory.parents):
         theirs = f"/proc/{process.pid}/root{path}"

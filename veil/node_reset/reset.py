@@ -1,4 +1,4 @@
-"""Takes the steps of a reset in order. Each can be repeated.
+"""Runs the steps of a reset in order. Each can be repeated.
 
 The node stops first, so that it starts nothing again. The firewall stays until no container runs. The chain stops last.
 """
@@ -16,7 +16,7 @@ from veil.node_reset.footprint import Footprint
 from veil.node_reset.machine import left_processes, remove_networks_and_mounts
 
 Step = Callable[[str], AbstractContextManager[None]]
-"""Shows that the step with this text is under way."""
+"""Returns a context manager that shows the step with this text as under way."""
 
 
 def check_reset(footprint: Footprint, *, keys: bool, claims: bool) -> None:
@@ -30,27 +30,28 @@ def check_reset(footprint: Footprint, *, keys: bool, claims: bool) -> None:
 
 
 def reset_node(footprint: Footprint, step: Step, *, keys: bool, claims: bool) -> None:
-    """Raises Conflict with all that is left, or the VeilError or OSError of a step."""
-    directory, left = footprint.directory, []
+    """Takes the node off its machine. Raises Conflict that lists what is left, or the VeilError or OSError of a step."""
+    directory, leftovers = footprint.directory, []
     with step("node stopped"):
         services.stop_node(directory)
     with step("containers stopped, each within its grace period, and removed"):
         services.stop_containers_unit(directory)
         with only_node(directory) if footprint.has_run and (directory / "journal.db").exists() else nullcontext():
-            left += asyncio.run(remove_containers(footprint))
+            leftovers += asyncio.run(remove_containers(footprint))
     if footprint.is_node:
         with step("links, firewall rules and mounts removed"):
-            _refuse(left + asyncio.run(remove_networks_and_mounts(footprint)))
+            _refuse(leftovers + asyncio.run(remove_networks_and_mounts(footprint)))
     with step("all services stopped"):
         services.stop_chain(directory)
-        _refuse(left + left_processes(directory))
+        _refuse(leftovers + left_processes(directory))
     if footprint.is_node and (keys or claims):
         with step("files deleted"):
             _refuse(files.delete(directory, files.paths_to_delete(footprint.settings, keys=keys, claims=claims)))
 
 
-def _refuse(left: Sequence[str]) -> None:
-    if left:
+def _refuse(leftovers: Sequence[str]) -> None:
+    if leftovers:
         raise Conflict(
-            "\n".join(["these are left on the machine:", *left]), hint="end the programs that use them, and run the command again"
+            "\n".join(["these are left on the machine:", *leftovers]),
+            hint="end the programs that use them, and run the command again",
         )

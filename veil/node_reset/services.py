@@ -13,19 +13,19 @@ STOP_DEADLINE_S = 90.0
 
 
 def stop_node(directory: Path) -> None:
-    """Stops and disables the node, after a founding command that could start it again. Raises Unavailable."""
+    """Stops and disables the node. It first stops any founding command, which could start the node again. Raises Unavailable."""
     _stop_processes(directory, FOUND, JOIN)
     _stop_unit(directory, "veil-node")
     _stop_processes(directory, NODE)
 
 
 def stop_containers_unit(directory: Path) -> None:
-    """That unit stops the containers, for which it needs the node's lock. Raises Unavailable."""
+    """Stops the unit veil-containers, which then stops the containers and needs the node's lock for that. Raises Unavailable."""
     _stop_unit(directory, "veil-containers")
 
 
 def stop_chain(directory: Path) -> None:
-    """Raises Unavailable."""
+    """Stops and disables the chain's service. Raises Unavailable."""
     _stop_unit(directory, "veil-chain")
     _stop_processes(directory, CHAIN)
 
@@ -53,5 +53,5 @@ def _stop_unit(directory: Path, unit: str) -> None:
 
 
 def _runs_in(directory: Path, unit: str) -> bool:
-    named = units.unit_directory(unit)
-    return named is not None and named.resolve() == directory
+    unit_directory = units.unit_directory(unit)
+    return unit_directory is not None and unit_directory.resolve() == directory
