@@ -22,7 +22,7 @@ METHODS = frozenset(
         *("eth_getRawTransactionByHash", "eth_getTransactionByHash", "eth_getTransactionReceipt"),
     }
 )
-"""These keep no state at the seat, as a filter would, and use none of its accounts."""
+"""A seat makes only these calls. They keep no state at the seat, as a filter would, and use none of its accounts."""
 
 OUTCOMES_MAX_BYTES = 16 << 20
 """How much JSON one answer holds. That is more than the logs of one block can have."""
@@ -48,7 +48,7 @@ def pack_calls(calls: Sequence[RpcCall]) -> bytes:
 
 
 def unpack_calls(payload: bytes) -> list[RpcCall]:
-    """Raises WireInvalid."""
+    """Reads what :func:`pack_calls` wrote. Raises WireInvalid."""
     try:
         content = decode(payload, ChainCalls, max_bytes=REQUEST_MAX_BYTES).content
         calls: list[RpcCall] = msgspec.json.decode(content, type=Annotated[list[RpcCall], msgspec.Meta(max_length=BATCH_MAX)])
@@ -58,7 +58,10 @@ def unpack_calls(payload: bytes) -> list[RpcCall]:
 
 
 def pack_outcomes(outcomes: Sequence[Outcome]) -> bytes:
-    """Refuses all calls if their outcomes are too large. The words make a reader of logs ask for fewer blocks."""
+    """Encodes and compresses the outcomes.
+
+    If they are too large, it refuses all calls, in words that make a caller of ``eth_getLogs`` ask for fewer blocks.
+    """
     text = msgspec.json.encode(outcomes)
     if len(text) <= OUTCOMES_MAX_BYTES and len(packed := encode(ChainCalls(content=zlib.compress(text)))) <= REQUEST_MAX_BYTES:
         return packed

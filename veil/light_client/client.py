@@ -40,9 +40,9 @@ class LightClient:
     async def sync(self) -> None:
         """Starts the client, and follows changes of the seats. It is level-triggered. Raises OSError."""
         await self._endpoint.open()
-        before = list(self.seats)
+        previous_seats = list(self.seats)
         self._adopt_present_seats()
-        if list(self.seats) != before:
+        if list(self.seats) != previous_seats:
             log.info("the cluster's seats have changed: this node reads the chain through %d of them", len(self.seats))
             await cancel_and_wait(self._following)
             self.majority, self._following = SeatMajority(self._mesh, list(self.seats), self._endpoint.announce), None
@@ -50,9 +50,12 @@ class LightClient:
             self._following = asyncio.create_task(kept_up("following the seats' chain", self.majority.follow))
 
     def _adopt_present_seats(self) -> None:
-        """Only the newest block counts: the seats of an earlier one may have left, and would then never answer."""
-        tip, read = self.majority.tip, self._projection.tip()
-        if tip is None or read is None or read.number < tip.block:
+        """Stores and uses the seats that the projection names, once it has reached the newest block.
+
+        The seats of an earlier block may have left, and would then never answer.
+        """
+        tip, projection_tip = self.majority.tip, self._projection.tip()
+        if tip is None or projection_tip is None or projection_tip.number < tip.block:
             return
         if (seats := sources_in(self._projection)) and seats != self._sources.seats:
             write_sources(self._directory, sources := structs.replace(self._sources, seats=seats))

@@ -70,17 +70,20 @@ class LocalEndpoint:
             outcomes = await self._outcomes(requests)
         except ChainUnavailable as error:
             return web.Response(status=HTTPStatus.SERVICE_UNAVAILABLE, text=error.message)
-        responses = [{**outcome, "jsonrpc": "2.0", "id": asked.id} for asked, outcome in zip(requests, outcomes, strict=True)]
+        responses = [{**outcome, "jsonrpc": "2.0", "id": call.id} for call, outcome in zip(requests, outcomes, strict=True)]
         return web.Response(
             body=msgspec.json.encode(responses if body is requests else responses[0]), content_type="application/json"
         )
 
     async def _outcomes(self, requests: Sequence[_Request]) -> list[Outcome]:
-        """Answers the chain's id itself: a caller asks for it to see whether a slow endpoint is alive."""
+        """Returns the outcome of each request.
+
+        It answers ``eth_chainId`` itself, because a caller asks for that to see whether a slow endpoint is alive.
+        """
         outcomes = iter(
-            await self._call([RpcCall(asked.method, asked.params) for asked in requests if asked.method != "eth_chainId"])
+            await self._call([RpcCall(call.method, call.params) for call in requests if call.method != "eth_chainId"])
         )
-        return [{"result": hex(self._chain_id)} if asked.method == "eth_chainId" else next(outcomes) for asked in requests]
+        return [{"result": hex(self._chain_id)} if call.method == "eth_chainId" else next(outcomes) for call in requests]
 
     async def _subscribe(self, request: web.Request) -> web.StreamResponse:
         if "Origin" in request.headers:

@@ -27,27 +27,27 @@ log = logging.getLogger(__name__)
 
 TIP_DEADLINE_S = HOLD_S + 15.0
 CALLS_DEADLINE_S = 120.0
-"""This is enough for the largest answers of three seats on a line of 1 Mbit/s."""
+"""How long a seat may take to answer calls. This is enough for the largest answers of three seats on a line of 1 Mbit/s."""
 
 STRAGGLERS_S = 5.0
-"""How long further seats are waited for once a majority has answered, and disagrees."""
+"""How long the reader waits for further seats once a majority has answered, but not with the same answer."""
 
 ASK_AGAIN_S = 2.0
 REST_S = 0.2
-"""The pause before the next question about a tip. It bounds what a seat can cost that reports a change at once."""
+"""The pause before the next question about a tip. It limits the traffic with a seat that always answers at once."""
 
 NEWEST = ("latest", "safe", "finalized")
-"""Every block of the members' chain is final."""
+"""These words all mean the newest block, because every block of the members' chain is final."""
 
 DISAGREEMENT = "the state is not available: no majority of the seats gives the same answer"
-"""A caller takes these words for an endpoint that lags, and asks again."""
+"""A caller reads this message as a sign of an endpoint that lags, and asks again."""
 
 NOTHING_KNOWN = ChainTip(block=0)
 
 
 @dataclass(frozen=True, slots=True)
 class ConfirmedTip:
-    """Holds the newest block that a majority of the seats has, and whether that majority finds that the chain stands there."""
+    """Holds the newest block that a majority of the seats has, and whether a majority reports a standstill at that block."""
 
     block: int
     stands: bool
@@ -61,10 +61,10 @@ class SeatMajority:
         self._seats = tuple(seats)
         self._on_block = on_block
         self._tips: dict[PeerId, ChainTip] = {}
-        """The last word of each seat that still answers."""
+        """The last tip of each seat that still answers."""
         self._block = 0
         self._newest_header: tuple[RpcCall, Outcome] | None = None
-        """The node asks for the newest block every few seconds, and a final block does not change."""
+        """Caches the newest block: the node asks for it every few seconds, and a final block does not change."""
         self._requests = TaskSet()
 
     @property
@@ -73,11 +73,11 @@ class SeatMajority:
 
     @property
     def tip(self) -> ConfirmedTip | None:
-        """Returns None while no majority of the seats answers."""
-        current = [tip for tip in self._tips.values() if tip.block >= self._block]
-        if len(current) < self.needed:
+        """Returns the confirmed tip; None while no majority of the seats answers."""
+        current_tips = [tip for tip in self._tips.values() if tip.block >= self._block]
+        if len(current_tips) < self.needed:
             return None
-        return ConfirmedTip(self._block, sum(tip.stands and tip.block == self._block for tip in current) >= self.needed)
+        return ConfirmedTip(self._block, sum(tip.stands and tip.block == self._block for tip in current_tips) >= self.needed)
 
     @property
     def problem(self) -> str:
@@ -112,15 +112,15 @@ class SeatMajority:
         """Returns the outcome of each call. Raises ChainUnavailable while no majority answers."""
         if (tip := self.tip) is None:
             raise ChainUnavailable(self.problem)
-        pinned = [RpcCall(call.method, _pinned(call.params, tip.block)) for call in calls]
-        known = [self._known_outcome(call, tip.block) for call in pinned]
-        asked = [call for call, outcome in zip(pinned, known, strict=True) if outcome is None]
-        agreed = await self._ask_seats(asked) if asked else []
+        pinned_calls = [RpcCall(call.method, _pin_to_block(call.params, tip.block)) for call in calls]
+        known_outcomes = [self._known_outcome(call, tip.block) for call in pinned_calls]
+        open_calls = [call for call, outcome in zip(pinned_calls, known_outcomes, strict=True) if outcome is None]
+        agreed_outcomes = await self._ask_seats(open_calls) if open_calls else []
         header = RpcCall("eth_getBlockByNumber", [hex(tip.block), False])
-        if header in asked and (outcome := agreed[asked.index(header)]).get("result"):
+        if header in open_calls and (outcome := agreed_outcomes[open_calls.index(header)]).get("result"):
             self._newest_header = header, outcome
-        answers = iter(agreed)
-        return [outcome or next(answers) for outcome in known]
+        answers = iter(agreed_outcomes)
+        return [outcome or next(answers) for outcome in known_outcomes]
 
     def _known_outcome(self, call: RpcCall, block: int) -> Outcome | None:
         if call.method == "eth_blockNumber":
@@ -132,17 +132,17 @@ class SeatMajority:
         payload = pack_calls(calls)
         waiting = {self._requests.start(self._ask_seat(seat, payload, len(calls))) for seat in self._tips}
         answers: list[list[bytes]] = []
-        agreed: list[Outcome | None] = [None] * len(calls)
-        while waiting and None in agreed:
+        outcomes: list[Outcome | None] = [None] * len(calls)
+        while waiting and None in outcomes:
             patience_s = STRAGGLERS_S if len(answers) >= self.needed else None
             done, waiting = await asyncio.wait(waiting, timeout=patience_s, return_when=asyncio.FIRST_COMPLETED)
             if not done:
                 break
             answers += [answer for request in done if not request.cancelled() and (answer := request.result()) is not None]
-            agreed = [self._agreed(call, [answer[place] for answer in answers]) for place, call in enumerate(calls)]
-        if None in agreed and len(answers) < self.needed:
+            outcomes = [self._majority_outcome(call, [answer[index] for answer in answers]) for index, call in enumerate(calls)]
+        if None in outcomes and len(answers) < self.needed:
             raise ChainUnavailable(f"only {len(answers)} of {len(self._seats)} seats answered this small member")
-        return [outcome or refusal(DISAGREEMENT) for outcome in agreed]
+        return [outcome or refusal(DISAGREEMENT) for outcome in outcomes]
 
     async def _ask_seat(self, seat: PeerId, payload: bytes, count: int) -> list[bytes] | None:
         try:
@@ -151,10 +151,11 @@ class SeatMajority:
             log.debug("%s does not answer a call: %s", peer_id_text(seat), error.message)
             return None
 
-    def _agreed(self, call: RpcCall, answers: Sequence[bytes]) -> Outcome | None:
+    def _majority_outcome(self, call: RpcCall, answers: Sequence[bytes]) -> Outcome | None:
         """Returns the majority's outcome, or None.
 
-        One seat is enough to take a transaction, because the others then call it known. Only its receipt says that it counts.
+        For sending a transaction, one seat that accepts it is enough, because the others then answer that they know it already.
+        Only its receipt shows that it took effect.
         """
         for answer, count in Counter(answers).most_common():
             if count >= self.needed or (call.method == SEND and answer.startswith(b'{"result":"')):
@@ -162,7 +163,7 @@ class SeatMajority:
         return None
 
 
-def _pinned(params: list[Any], block: int) -> list[Any]:
+def _pin_to_block(params: list[Any], block: int) -> list[Any]:
     """Returns the parameters with ``block`` in place of each word for the newest block, also within a filter of logs."""
 
     def pin(value: Any) -> Any:

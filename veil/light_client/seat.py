@@ -15,17 +15,20 @@ from veil.wire.codec import decode, encode
 from veil.wire.peers.light_client import ChainTip
 
 HOLD_S = 40.0
-"""How long a seat keeps a question about its tip while nothing changes. An idle small member asks once in this time."""
+"""How long a seat holds a question about its tip open while nothing changes. An idle small member asks once in this time."""
 
 LOOK_S = 3.0
-"""How often a kept question looks for a standstill. A block wakes it at once."""
+"""How often a seat checks for a standstill while it holds a question open. A new block wakes it at once."""
 
 CALLS_AT_ONCE = 6
 CALLS_MAX_S = 30.0
 
 
 class SeatAnswers:
-    """``rpc`` returns this machine's endpoint. ``stands`` is True while the chain stands, and None while that is not known."""
+    """Answers small members' questions about the tip, and makes their RPC calls.
+
+    ``rpc`` returns this machine's endpoint. ``stands`` returns True while the chain stands, and None while that is not known.
+    """
 
     def __init__(self, projection: Projection, rpc: Callable[[], Rpc], stands: Callable[[], bool | None]) -> None:
         self._projection = projection
@@ -35,12 +38,12 @@ class SeatAnswers:
 
     async def serve_tip(self, _: PeerId, payload: bytes) -> bytes:
         """Answers as soon as the tip differs from the one in the question, and after HOLD_S at the latest."""
-        known, changed = decode(payload, ChainTip), asyncio.Event()
+        known_tip, changed = decode(payload, ChainTip), asyncio.Event()
         unsubscribe = self._projection.subscribe(changed.set)
         try:
             with suppress(TimeoutError):
                 async with asyncio.timeout(HOLD_S):
-                    while self._tip() in (known, None):
+                    while self._tip() in (known_tip, None):
                         changed.clear()
                         with suppress(TimeoutError):
                             await asyncio.wait_for(changed.wait(), LOOK_S)

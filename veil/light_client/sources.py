@@ -1,4 +1,8 @@
-"""Keeps the seats that a small member asks. Its six words cover the first ones, and their majority confirms each change."""
+"""Stores the seats that a small member asks.
+
+The six words compared at its joining (:mod:`veil.founding.words`) cover the first seats. A majority of the seats confirms each
+later change.
+"""
 
 from pathlib import Path
 
@@ -19,7 +23,7 @@ def sources_in(projection: Projection) -> tuple[ChainSource, ...]:
 
 
 def read_sources(directory: Path) -> ChainSources | None:
-    """Returns None unless the node is a small member. Raises WireInvalid, OSError."""
+    """Returns the stored sources; None unless the node is a small member. Raises WireInvalid, OSError."""
     return decode(path.read_bytes(), ChainSources) if (path := directory / FILE).exists() else None
 
 
@@ -29,5 +33,5 @@ def reads_through_seats(directory: Path) -> bool:
 
 
 def write_sources(directory: Path, sources: ChainSources) -> None:
-    """Raises OSError."""
+    """Stores the sources, which marks the node as a small member. Raises OSError."""
     replace_file(directory / FILE, encode(sources))
