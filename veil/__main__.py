@@ -1,4 +1,4 @@
-"""``python -m veil`` is ``veil``."""
+"""Makes ``python -m veil`` run the ``veil`` command."""
 
 from veil.cli.main import main
 

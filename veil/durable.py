@@ -15,8 +15,8 @@ ORDINARY_MODE = 0o666
 def replacing(path: Path, *, mode: int = 0o600, draft: Path | None = None) -> Iterator[BinaryIO]:
     """Yields a file that takes the place of ``path`` if the block succeeds. Blocks. Raises OSError.
 
-    No reader sees a part of it, but a power cut may lose it: :func:`replace_file` waits for the disk. The file is at ``draft``
-    meanwhile, and stays there after a failure. Processes that write at the same time each need their own.
+    No reader sees it half written, but a power cut may lose it: :func:`replace_file` waits for the disk. The file is at ``draft``
+    meanwhile, and stays there after a failure. Processes that write at the same time each need their own ``draft``.
     """
     draft = draft or path.with_name(f".{path.name}.new")
     with open(os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode), "wb") as file:
@@ -35,7 +35,7 @@ def replace_file(path: Path, content: bytes) -> None:
 
 
 def make_folder(folder: Path) -> None:
-    """Makes a folder and those around it, where they are missing. Raises OSError."""
+    """Makes a folder and its parents, where they are missing. Raises OSError."""
     if not folder.is_dir():
         make_folder(folder.parent)
         folder.mkdir(mode=0o700, exist_ok=True)

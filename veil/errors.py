@@ -1,4 +1,4 @@
-"""One tree of errors. Each leaf says whether a retry can help and which exit code the CLI ends with.
+"""Defines Veil's one tree of errors. Each leaf says whether a retry can help and which exit code the CLI ends with.
 
 ::
 
@@ -11,14 +11,14 @@
     ├── Refused               exit 1   understood, and not done
     │   ├── NotFound
     │   ├── AlreadyExists
-    │   ├── Conflict                   somebody changed it first (generation, sequence, resourceVersion)
-    │   │   ├── NotYet                 the registry takes it later
+    │   ├── Conflict                   another writer changed it first (generation, sequence, resourceVersion)
+    │   │   ├── NotYet                 the registry accepts it later
     │   │   └── CommitGone             the repository's server no longer gives the commit that was resolved
     │   ├── Forbidden
-    │   ├── AuthenticationFailed       a Git server does not take the credentials
+    │   ├── AuthenticationFailed       a Git server does not accept the credentials
     │   ├── RepositoryNotFound
     │   ├── RefNotFound                the repository has no such branch, tag or version
-    │   ├── RewriteNeedsConfirmation   what has to be signed goes back behind the commit that runs
+    │   ├── RewriteNeedsConfirmation   a source that requires signatures went back behind the commit that runs
     │   ├── ApplyFailed                some objects of a commit could not be written
     │   ├── RemovalFailed              some objects that are not in Git any more are still there
     │   ├── RemovalWaits               another source that may describe them cannot be read
@@ -36,7 +36,7 @@
     │   ├── FheUnavailable             evaluator, keys or quorum
     │   │   └── ClassUnreachable       the evaluator here gives other bits than the epoch's
     │   ├── RuntimeUnavailable
-    │   ├── StorageUnavailable         this node's disk does not take writes
+    │   ├── StorageUnavailable         this node's disk does not accept writes
     │   ├── RequestFailed              an HTTP server that another party named cannot be reached, or breaks off
     │   ├── GitUnavailable             a Git server cannot be reached, or breaks off
     │   └── DeadlineExceeded
@@ -57,7 +57,7 @@
     ├── RuntimeFailed         exit 1   a container runtime did what it was asked and failed
     │   ├── ImageUnavailable
     │   └── ContainerFailed
-    └── InternalError         exit 1   nobody foresaw it: a defect of Veil
+    └── InternalError         exit 1   an unforeseen failure: a defect of Veil
 """
 
 from collections.abc import Iterable
@@ -68,14 +68,14 @@ def did_you_mean(word: str, known: Iterable[str]) -> str:
     """Returns the start of a hint that names the nearest of ``known``; empty if none is near."""
     from difflib import get_close_matches
 
-    near = get_close_matches(word, set(known) - {word}, n=1, cutoff=0.65)  # two of three letters are near enough
-    return f"did you mean {near[0]}? " if near else ""
+    matches = get_close_matches(word, set(known) - {word}, n=1, cutoff=0.65)  # two of three letters are near enough
+    return f"did you mean {matches[0]}? " if matches else ""
 
 
 class VeilError(Exception):
-    """The root. ``hint`` says what the reader can do next; it is printed on a line of its own.
+    """The base of all errors. ``hint`` says what the reader can do next; it is printed on a line of its own.
 
-    ``field`` names the argument that was wrong, where whoever refused could tell.
+    ``field`` names the argument that was wrong, if the code that raised the error knows it.
     """
 
     exit_code: ClassVar[int] = 1
@@ -98,7 +98,7 @@ class InvalidInput(VeilError):
 
 
 class FieldError(NamedTuple):
-    """One thing wrong in a manifest: where it is and what it should be."""
+    """Describes one mistake in a manifest: where it is and what it should be."""
 
     path: str
     message: str
@@ -106,12 +106,12 @@ class FieldError(NamedTuple):
     line: int = 0
 
     def __str__(self) -> str:
-        where = ":".join(str(part) for part in (self.file, self.line) if part)
-        return ": ".join(part for part in (where, self.path, self.message) if part)
+        location = ":".join(str(part) for part in (self.file, self.line) if part)
+        return ": ".join(part for part in (location, self.path, self.message) if part)
 
 
 class ManifestInvalid(InvalidInput):
-    """A manifest with one or more wrong fields; ``errors`` has them all, in the order of the file."""
+    """A manifest has one or more wrong fields. ``errors`` has them all, in the order of the file."""
 
     def __init__(self, errors: list[FieldError], *, hint: str = "") -> None:
         super().__init__("\n".join(str(error) for error in errors), hint=hint)
@@ -129,15 +129,15 @@ class ConfigInvalid(InvalidInput):
 
 
 class LimitExceeded(InvalidInput):
-    """A named limit was passed."""
+    """A named limit was exceeded."""
 
 
 class Refused(VeilError):
-    """Understood, and not done."""
+    """The request was understood, and not carried out."""
 
 
 class NotFound(Refused):
-    """No such object."""
+    """The object does not exist."""
 
     missing: tuple[str, str] | None = None
     """The plural and the name, if it is an object of the API."""
@@ -155,7 +155,7 @@ class AlreadyExists(Refused):
 
 
 class Conflict(Refused):
-    """Somebody changed it first: read again, then decide."""
+    """Another writer changed the object first: read it again, then decide."""
 
     is_overtaken: bool = False
     """True if another write of the same object came first, so that the same change may succeed on top of it."""
@@ -169,13 +169,13 @@ class Conflict(Refused):
 
 
 class NotYet(Conflict):
-    """The registry takes the same later: from ``at_s`` on, in Unix time."""
+    """The registry accepts the same request later: from ``at_s`` on, in Unix time."""
 
     at_s: int = 0
 
 
 class CommitGone(Conflict):
-    """The branch was moved after it was resolved, and its server gives the old commit to nobody."""
+    """The branch was moved after it was resolved, and its server does not serve the old commit."""
 
     retryable = True
 
@@ -185,7 +185,7 @@ class Forbidden(Refused):
 
 
 class AuthenticationFailed(Refused):
-    """A Git server does not take the credentials, or leads to a page for people to log in."""
+    """A Git server does not accept the credentials, or redirects to a login page."""
 
 
 class RepositoryNotFound(Refused):
@@ -197,7 +197,10 @@ class RefNotFound(Refused):
 
 
 class RewriteNeedsConfirmation(Refused):
-    """What has to be signed goes back behind the commit that runs: an old signature stays valid."""
+    """A source that requires signatures went back behind the commit that runs.
+
+    An old signature stays valid, so a person has to agree.
+    """
 
 
 class ApplyFailed(Refused):
@@ -235,7 +238,7 @@ class PruneNeedsConfirmation(Refused):
 
 
 class Unavailable(VeilError):
-    """A part is down or slow."""
+    """A component is down or slow."""
 
     exit_code = 2
     retryable = True
@@ -278,7 +281,7 @@ class RuntimeUnavailable(Unavailable):
 
 
 class StorageUnavailable(Unavailable):
-    """This node's own database does not take writes: the disk is full, gone or read-only."""
+    """This node's own database does not accept writes: the disk is full, gone or read-only."""
 
 
 class RequestFailed(Unavailable):
@@ -290,7 +293,7 @@ class GitUnavailable(Unavailable):
 
 
 class DeadlineExceeded(Unavailable):
-    """No answer in time."""
+    """No answer came in time."""
 
 
 class NotSeenYet(DeadlineExceeded):
@@ -308,7 +311,7 @@ class Untrusted(VeilError):
 
 
 class WireInvalid(Untrusted):
-    """Bytes that are not a canonical message of a known type and version."""
+    """The bytes are not a canonical message of a known type and version."""
 
 
 class SignatureInvalid(Untrusted):
@@ -320,7 +323,7 @@ class SignatureRefused(SignatureInvalid):
 
 
 class CertificateUntrusted(Untrusted):
-    """A Git server's certificate is not by an authority that is trusted, or for another name."""
+    """A Git server's certificate is not from a trusted authority, or is for another name."""
 
 
 class HostKeyUnknown(Untrusted):
@@ -332,7 +335,7 @@ class HostKeyChanged(Untrusted):
 
 
 class DigestMismatch(Untrusted):
-    """A content does not have the digest it was asked for by."""
+    """A content does not match the digest by which it was requested."""
 
 
 class HeadMismatch(Untrusted):
@@ -340,11 +343,11 @@ class HeadMismatch(Untrusted):
 
 
 class CiphertextInvalid(Untrusted):
-    """A ciphertext of the wrong length, epoch or key."""
+    """A ciphertext has the wrong length, epoch or key."""
 
 
 class PartialInvalid(CiphertextInvalid):
-    """A partial decryption that is not of the form asked for; ``member`` is the 1-based index of who sent it."""
+    """A partial decryption does not have the requested form. ``member`` is the 1-based index of the member that sent it."""
 
     def __init__(self, message: str, *, member: int = 0, hint: str = "") -> None:
         super().__init__(message, hint=hint)
@@ -352,7 +355,7 @@ class PartialInvalid(CiphertextInvalid):
 
 
 class DecryptionDisputed(CiphertextInvalid):
-    """Partial decryptions of the right form contradict each other: a member lies, and it is not known who."""
+    """Partial decryptions of the right form contradict each other: a member lies, and it is not known which."""
 
 
 class RuntimeFailed(VeilError):
@@ -360,7 +363,7 @@ class RuntimeFailed(VeilError):
 
 
 class ImageUnavailable(RuntimeFailed):
-    """The image cannot be had. Its message is shown in statuses: our own words, no runtime's."""
+    """The image is not available. Statuses show the message, so it has Veil's own words and never a runtime's."""
 
     retryable = True
 
@@ -372,6 +375,6 @@ class ContainerFailed(RuntimeFailed):
 
 
 class InternalError(VeilError):
-    """Something failed in a way that nobody foresaw. What was to be done is tried again."""
+    """Something failed in an unforeseen way. The work is tried again."""
 
     retryable = True

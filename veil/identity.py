@@ -25,22 +25,22 @@ _ED25519_MULTIHASH = bytes.fromhex("002408011220")
 """What libp2p puts before the raw key: identity multihash of a protobuf-encoded Ed25519 public key."""
 
 _CID_BASES = ("b", "k", "f", "z")
-"""First letters of a CID's text form in base32, base36, base16 and base58. A plain peer ID begins with 1 or Q."""
+"""The first letters of a CID's text form in base32, base36, base16 and base58. A plain peer ID begins with 1 or Q."""
 
 _LIBP2P_KEY_CID = bytes.fromhex("0172")
-"""Version 1, codec libp2p-key."""
+"""The prefix of a CID of version 1 with the codec libp2p-key."""
 
 _CID_DIGITS_MAX = 100
 
 
 @lru_cache(maxsize=4096)
 def peer_id_text(peer: PeerId) -> str:
-    """The libp2p form, ``12D3KooW…``."""
+    """Returns a peer ID in libp2p's text form, ``12D3KooW…``."""
     return base58.b58encode(_ED25519_MULTIHASH + peer).decode()
 
 
 def parse_peer_id(text: str) -> PeerId:
-    """The peer of a text form: ``12D3KooW…``, or a CID such as ``bafz…`` and ``k51…``.
+    """Reads a peer ID from its text form: ``12D3KooW…``, or a CID such as ``bafz…`` and ``k51…``.
 
     Raises ConfigInvalid when it is not the ID of an Ed25519 key.
     """
@@ -59,7 +59,7 @@ def parse_peer_id(text: str) -> PeerId:
 
 
 def _decode_cid(text: str) -> bytes:
-    """The multihash in a CID of version 1 (libp2p's RFC 0001). Raises ValueError."""
+    """Returns the multihash in a CID of version 1 (libp2p's RFC 0001). Raises ValueError."""
     digits = text[1:]
     if text[0] == "b":
         data = base64.b32decode(digits.upper() + "=" * (-len(digits) % 8))
@@ -76,15 +76,15 @@ def _decode_cid(text: str) -> bytes:
 
 
 def cluster_id(chain_id: int, registry: Address) -> ClusterId:
-    """The domain of every signature: which chain, which registry."""
+    """Returns the hash of the chain's id and the registry's address, which is the domain of every signature."""
     return ClusterId(hashlib.sha256(b"veil/cluster.1" + chain_id.to_bytes(32, "big") + bytes.fromhex(registry[2:])).digest())
 
 
 class DiskKey:
-    """Seals what a node keeps of tenants' objects in its own files (XSalsa20-Poly1305). It follows from ``peer.key``."""
+    """Seals what a node keeps of tenants' objects in its own files (XSalsa20-Poly1305). It is derived from ``peer.key``."""
 
     TAG = b"\0sealed.1"
-    """No JSON and no message begins like this."""
+    """Sealed data begins with this tag. No JSON and no message begins like this."""
 
     def __init__(self, seed: Secret) -> None:
         self._box = SecretBox(hashlib.blake2b(key=seed.reveal(), person=b"veil disk key", digest_size=32).digest())
@@ -106,7 +106,7 @@ class DiskKey:
 
 
 class Identity:
-    """This node's Ed25519 key. Signs and opens; never shows its seed but to :meth:`save`."""
+    """Holds this node's Ed25519 key, signs with it, and opens what is sealed to it. Only :meth:`save` writes the seed out."""
 
     def __init__(self, seed: Secret) -> None:
         self._seed = seed
@@ -120,21 +120,21 @@ class Identity:
 
     @classmethod
     def load(cls, path: Path) -> "Identity":
-        """The key in ``path`` (64 hexadecimal digits). Raises ConfigInvalid."""
+        """Reads the key in ``path`` (64 hexadecimal digits). Raises ConfigInvalid."""
         try:
             return cls(Secret(bytes.fromhex(path.read_text().strip())))
         except (OSError, ValueError) as error:
             raise ConfigInvalid(f"{path}: not a node key: {error}", hint="make one with `veil node key`") from error
 
     def save(self, path: Path) -> None:
-        """Write the seed, readable by its owner only. Never overwrites."""
+        """Writes the seed to a file that only its owner can read. It never overwrites a file."""
         descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
         with os.fdopen(descriptor, "w") as file:
             file.write(self._seed.reveal().hex() + "\n")
 
     @property
     def seed(self) -> Secret:
-        """For the libp2p host, which needs the private key itself."""
+        """The private key's seed, for the libp2p host, which needs the key itself."""
         return self._seed
 
     @property
@@ -142,11 +142,11 @@ class Identity:
         return DiskKey(self._seed)
 
     def sign(self, data: bytes) -> bytes:
-        """64 bytes. Callers put the cluster and a message tag into ``data`` (:mod:`veil.wire.signed`)."""
+        """Returns a signature of 64 bytes. Callers put the cluster and a message tag into ``data`` (:mod:`veil.wire.signed`)."""
         return self._signing.sign(data).signature
 
     def open(self, sealed: bytes) -> bytes:
-        """The plaintext of :func:`seal`. Raises Untrusted when it was not sealed to this node."""
+        """Returns the plaintext of what :func:`seal` made. Raises Untrusted when it was not sealed to this node."""
         try:
             return self._opening.decrypt(sealed)
         except CryptoError as error:
@@ -162,7 +162,7 @@ def verify(peer: PeerId, data: bytes, signature: bytes) -> None:
 
 
 def seal(peer: PeerId, plaintext: bytes) -> bytes:
-    """An anonymous sealed box (X25519, XSalsa20-Poly1305) that only ``peer`` opens; 48 bytes longer than ``plaintext``."""
+    """Returns an anonymous sealed box (X25519, XSalsa20-Poly1305) that only ``peer`` opens. It adds 48 bytes to ``plaintext``."""
     try:
         return _box_of(peer).encrypt(plaintext)
     except (CryptoError, ValueError, RuntimeError) as error:
@@ -170,11 +170,15 @@ def seal(peer: PeerId, plaintext: bytes) -> bytes:
 
 
 def sealing_key_of(peer: PeerId) -> bytes:
-    """The X25519 key that :func:`seal` uses for ``peer``. Raises RuntimeError for bytes that are no Ed25519 key."""
+    """Returns the X25519 key that :func:`seal` uses for ``peer``. Raises RuntimeError for bytes that are no Ed25519 key."""
     return crypto_sign_ed25519_pk_to_curve25519(peer)
 
 
 @lru_cache(maxsize=1024)
 def _box_of(peer: PeerId) -> SealedBox[PublicKey]:
-    """Converting a key costs nearly as much as sealing. A box holds only the public key: each message gets its own secret."""
+    """Returns the box that seals to ``peer``.
+
+    It is cached because converting a key costs nearly as much as sealing. That is safe because a box holds only the public key:
+    each message gets its own secret.
+    """
     return SealedBox(PublicKey(sealing_key_of(peer)))

@@ -44,7 +44,7 @@ Shard = NewType("Shard", int)
 """A placement shard, 0 <= shard < SHARDS."""
 
 Term = NewType("Term", int)
-"""For one term a shard's ranking is fixed: :mod:`veil.store.terms`."""
+"""The number of a term: a period in which a shard's ranking of coordinators is fixed (:mod:`veil.store.terms`)."""
 
 Obj = dict[str, Any]
 """An object as the API serves it, in its JSON form. What the store hands out is shared: copy before you change anything in it."""
@@ -80,16 +80,16 @@ DIGEST_BYTES = 32
 PEER_ID_BYTES = 32
 NAMESPACE_ID_BYTES = 16
 TAINTS_MAX = 8
-"""Of a node, and tolerations of a workload: both are on the chain."""
+"""How many taints a node may have, and how many tolerations a workload: both are on the chain."""
 
 GIVEN = "yes"
-"""The value of labels by which a node gives something."""
+"""The value of the labels by which a node's operator gives a permission."""
 
 LABEL_GENERATION = "veil.dev/generation"
 LABEL_REPLICA = "veil.dev/replica"
 
 TEMPLATE_GENERATION = "veil.dev/template-generation"
-"""This annotation says in which generation what a Workload runs, or where it may run, last changed."""
+"""This annotation has the last generation that changed what a Workload runs, or where it may run."""
 
 ALIAS = "veil.dev/alias"
 """This annotation says what the chain calls an object whose name is hidden (:mod:`veil.wire.aliases`)."""
@@ -118,7 +118,7 @@ def namespace_object_id(namespace: NamespaceId) -> ObjectId:
 
 
 class ReplicaKey(NamedTuple):
-    """One replica of one template generation of one object. It is bound to at most one node."""
+    """Identifies one replica of one template generation of one object. The replica is bound to at most one node."""
 
     object_id: ObjectId
     generation: Generation
@@ -137,7 +137,7 @@ class ReplicaKey(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Figures:
-    """A node's free resources or a workload's demand, in clear: never leaves the process that measured it."""
+    """Holds a node's free resources or a workload's demand, in clear. They never leave the process that measured them."""
 
     cpu_milli: int
     memory_bytes: int
@@ -145,7 +145,7 @@ class Figures:
     gpu_count: int
 
     def without(self, other: "Figures | None") -> "Figures":
-        """Returns what is left of each resource beside ``other``, at least 0; the same figures for None."""
+        """Returns what is left of each resource after subtracting ``other``, at least 0; the same figures for None."""
         if other is None:
             return self
         return Figures(
@@ -182,51 +182,51 @@ def together(figures: Iterable[Figures]) -> Figures:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LogOptions:
-    """What of an Instance's log is read."""
+    """Says which part of an Instance's log is read."""
 
     container: str = ""
-    """Empty: the only one."""
+    """The container's name; empty if the Instance has only one."""
     follow: bool = False
-    """Go on with what comes, until the container is gone."""
+    """True to keep reading new output until the container is gone."""
     tail_lines: int | None = None
-    """Only so many last lines of each stream."""
+    """How many of the last lines of each stream are read; None for all."""
     since_s: float | None = None
-    """Only what arrived in these last seconds."""
+    """If set, only the lines that arrived in this many last seconds are read."""
     timestamps: bool = False
-    """When it arrived, before each line."""
+    """True to put the time of its arrival before each line."""
     previous: bool = False
-    """Of the run before the container's last restart, which is not followed."""
+    """True to read the run before the container's last restart. That log is not followed."""
     for_site: bool = False
     """True if the reader looks after the datasets of its own organisation, whose rules then do not bind it."""
 
 
 def rfc3339(at_s: float) -> str:
-    """A Unix time as Kubernetes writes it: UTC, in whole seconds."""
+    """Returns a Unix time as Kubernetes writes it: UTC, in whole seconds."""
     return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(at_s))
 
 
 class Clock(Protocol):
-    """Where time comes from."""
+    """Provides the time. Tests pass a virtual clock."""
 
     def now_s(self) -> float:
-        """Seconds since the Unix epoch: for what others will read."""
+        """Returns the seconds since the Unix epoch. Use it for times that others will read."""
         ...
 
     def monotonic_s(self) -> float:
-        """Seconds that never go back: for timeouts and leases."""
+        """Returns seconds that never go back. Use it for timeouts and leases."""
         ...
 
 
 class Random(Protocol):
-    """Where unpredictability comes from."""
+    """Provides random bytes. Tests pass a seeded source."""
 
     def bytes(self, count: int) -> bytes:
-        """``count`` random bytes."""
+        """Returns ``count`` random bytes."""
         ...
 
 
 class SystemClock:
-    """The machine's clock."""
+    """Reads the machine's clock."""
 
     def now_s(self) -> float:
         return time.time()
@@ -236,7 +236,7 @@ class SystemClock:
 
 
 class SystemRandom:
-    """The operating system's entropy."""
+    """Returns random bytes from the operating system, or from ``source`` if one is given."""
 
     def __init__(self, source: Callable[[int], bytes] | None = None) -> None:
         self._source = source
@@ -246,7 +246,7 @@ class SystemRandom:
 
 
 class Secret:
-    """Bytes that cannot be printed, logged or pickled by accident.
+    """Holds bytes that cannot be printed, logged or pickled by accident.
 
     ``reveal()`` is the only way to the value, so that every use can be found by that word.
     """
@@ -283,7 +283,7 @@ def marks_of(shape: str, name: str) -> int:
     """
     if shape != "top":
         return 1
-    found = re.fullmatch(r"[a-z]+-top-([1-9][0-9]?)-of-[0-9]+", name)
-    if found is None:
+    match = re.fullmatch(r"[a-z]+-top-([1-9][0-9]?)-of-[0-9]+", name)
+    if match is None:
         raise ValueError(f"the name of the circuit {name!r} does not say how many candidates it marks")
-    return int(found[1])
+    return int(match[1])

@@ -1,8 +1,8 @@
 """Provides deadlines that do not count the time in which this process was stalled, and that progress renews.
 
-On a machine with far more work than processors a process stands still for seconds, again and again. Its clock runs on, answers
-lie unread, and a deadline by that clock says of others what is true of this process. So here a second counts once the event loop
-has come round after it.
+On a machine with far more work than processors, a process stalls for seconds, again and again. Its clock runs on while answers
+lie unread, so an ordinary deadline blames others for this process's delay. Here a second counts only once the event loop has run
+after it.
 """
 
 import asyncio
@@ -13,14 +13,14 @@ TICK_S = 1.0
 
 
 async def rest(own_s: float) -> None:
-    """As :func:`asyncio.sleep`, in this process's own time."""
+    """Sleeps as :func:`asyncio.sleep` does, but does not count the time in which this process was stalled."""
     while own_s > 0:
         await asyncio.sleep(min(TICK_S, own_s))
         own_s -= TICK_S
 
 
 class Deadline:
-    """Ends what is within by TimeoutError once it has waited for ``limit_s``, or since the last :meth:`renew`."""
+    """Ends its block with TimeoutError when ``limit_s`` has passed since the block's start, or since the last :meth:`renew`."""
 
     def __init__(self, limit_s: float) -> None:
         self._limit_s = limit_s
@@ -29,7 +29,7 @@ class Deadline:
         self._tick: asyncio.TimerHandle | None = None
 
     def renew(self) -> None:
-        """Something has moved."""
+        """Restarts the deadline. Call it when the work has made progress."""
         self._left_s = self._limit_s
 
     async def __aenter__(self) -> Self:

@@ -1,11 +1,11 @@
-"""What fails is tried again after a pause that grows: :class:`Backoff` says how long, :func:`kept_up` restarts a task.
+"""Retries failed work after a pause that grows: :class:`Backoff` says how long, and :func:`kept_up` restarts a task.
 
 :func:`kept_up` is for work that runs without end, such as reading a stream. Work that looks at a state, does what is missing and
 returns belongs in a :class:`veil.concurrency.work_queue.WorkQueue`. One operation is retried by :mod:`veil.concurrency.retries`.
 
-A task that ends by an unforeseen error leaves a node that looks alive and does not do its work; one that restarts at once fills
-the disk with tracebacks. Both log such an error with ``exc_info``, and the node makes a condition of it
-(:mod:`veil.node.conditions.faults`).
+A task that ends by an unforeseen error leaves a node that looks alive and does not do its work. A task that restarts at once
+fills the disk with tracebacks. Both :func:`kept_up` and the work queue log such an error with ``exc_info``, and the node reports
+it as a condition (:mod:`veil.node.conditions.faults`).
 """
 
 import asyncio
@@ -20,17 +20,20 @@ log = logging.getLogger(__name__)
 RETRY_FIRST_S = 0.2
 RETRY_MAX_S = 10.0
 SPREAD = (0.8, 1.2)
-"""A pause is multiplied by a factor between these, so that what failed together does not come back together."""
+"""A pause is multiplied by a factor between these two, so that tasks that failed together do not retry together."""
 
 BEAT_S = 0.5
-"""Periodic work wakes at multiples of this on the event loop's clock. To wake a process costs more than most such work does."""
+"""Periodic work wakes at multiples of this on the event loop's clock. Waking a process costs more than most such work does."""
 
 _EARLY_S = 0.001
-"""A timer can fire so much before its time."""
+"""How much earlier than its time a timer can fire."""
 
 
 def on_beat(period_s: float) -> float:
-    """Returns a pause that ends on a beat, or brings the next one closer to that: ``period_s``, less at most half of it."""
+    """Returns ``period_s``, shortened so that the pause ends on a multiple of BEAT_S.
+
+    It takes off at most half. If that is not enough, the pause at least ends closer to a beat.
+    """
     if period_s < BEAT_S:
         return period_s
     late_s = (asyncio.get_running_loop().time() + period_s + _EARLY_S) % BEAT_S - _EARLY_S
@@ -44,7 +47,7 @@ def jittered(pause_s: float, spread: tuple[float, float], random: Random) -> flo
 
 
 class Backoff:
-    """Pauses double from ``first_s`` to ``most_s`` for as long as nothing works."""
+    """Computes pauses that double from ``first_s`` to ``most_s`` for as long as the attempts fail."""
 
     def __init__(
         self,
@@ -90,15 +93,15 @@ async def kept_up(name: str, work: Callable[[], Awaitable[None]]) -> None:
 async def cleanup_timeout(delay_s: float) -> AsyncIterator[None]:
     """Does what ``asyncio.timeout`` does, also in a task that cleans up after its cancellation.
 
-    There Python before 3.11.3 raises CancelledError in place of TimeoutError, and Debian 12 has 3.11.2.
+    In such a task, Python before 3.11.3 raises CancelledError in place of TimeoutError, and Debian 12 has 3.11.2.
     """
     task, limit = asyncio.current_task(), asyncio.timeout(delay_s)
     assert task is not None
-    before = task.cancelling()
+    cancellations_before = task.cancelling()
     try:
         async with limit:
             yield
     except asyncio.CancelledError:
-        if limit.expired() and task.cancelling() <= before:
+        if limit.expired() and task.cancelling() <= cancellations_before:
             raise TimeoutError from None
         raise

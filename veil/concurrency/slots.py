@@ -1,7 +1,7 @@
 """Shares slots between namespaces, so that one with slow or endless work holds up no other.
 
 A semaphore serves in the order of arrival, and a tenant chooses how much arrives and how long it stays. So ruff refuses
-semaphores, except on a line that says who can fill them.
+semaphores, except on a line whose comment says which party can fill them.
 """
 
 import asyncio
@@ -28,7 +28,7 @@ class _Asker:
 
 
 class NamespaceSlots:
-    """Has ``count`` slots for ``work``, which errors name: "a pull".
+    """Hands out ``count`` slots. ``work`` names their use in error messages, such as "a pull".
 
     A free slot goes to urgent work first, then to the namespace that holds the fewest, then to the one served longest ago.
     All callers of one instance name namespaces in the same way: by name, or by ID.
@@ -71,12 +71,12 @@ class NamespaceSlots:
             self._grant()
 
     def _grant(self) -> None:
-        while self._free and (asker := self._next()) is not None:
+        while self._free and (asker := self._next_asker()) is not None:
             (asker.urgent or asker.plain).popleft().set()
             asker.held += 1
             asker.last_turn = next(self._turns)
             self._free -= 1
 
-    def _next(self) -> _Asker | None:
-        waiting = (one for one in self._askers.values() if (one.urgent or one.plain) and one.held < self._share)
-        return min(waiting, key=lambda one: (not one.urgent, one.held, one.last_turn), default=None)
+    def _next_asker(self) -> _Asker | None:
+        waiting = (asker for asker in self._askers.values() if (asker.urgent or asker.plain) and asker.held < self._share)
+        return min(waiting, key=lambda asker: (not asker.urgent, asker.held, asker.last_turn), default=None)

@@ -23,7 +23,7 @@ async def cancel_and_wait(*tasks: asyncio.Future[Any] | None) -> None:
 
 
 class TaskSet:
-    """The running tasks of one owner. A failed task ends no other: its error goes to ``on_error``, or else to the log."""
+    """Holds the running tasks of one owner. A failed task ends no other: its error goes to ``on_error``, or else to the log."""
 
     def __init__(self, on_error: Callable[[BaseException], object] | None = None) -> None:
         self._tasks: dict[asyncio.Task[Any], None] = {}  # in the order of their start, so that simulations repeat

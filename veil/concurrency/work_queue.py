@@ -1,10 +1,10 @@
 """A level-triggered work queue, as in Kubernetes, drives the controllers, the agent and the node's loops.
 
-What is queued is a key, never an event: however many things happen to a key while it waits, it is handled once; what happens
-while it is handled has it handled once more afterwards; it is never handled twice at once. Handlers look at the whole state of
-their key, so a lost event costs time until the next look and nothing else.
+The queue holds keys, never events. A key that is added several times while it waits is handled once. A key that is added while
+its handler runs is handled once more afterwards, and never twice at once. Handlers look at the whole state of their key, so a
+lost event only delays the work until the key is handled again.
 
-Time is the event loop's (``call_later``): a test runs it in virtual time with a loop whose clock it moves.
+The queue uses the event loop's clock (``call_later``), so a test can run it in virtual time.
 """
 
 import asyncio
@@ -28,25 +28,26 @@ RETRY_FIRST_S = 0.1
 RETRY_MAX_S = 30.0
 
 PARALLEL = 256
-"""How many keys of one lane are handled at once. Most of a handler's time is waiting: for a grace period, for the runtime."""
+"""How many keys of one lane are handled at once. Handlers mostly wait, such as for a grace period or for the runtime."""
 
 
 class RetryPauses(NamedTuple):
-    """A key that fails comes back after a pause that doubles from ``first_s`` to ``most_s``."""
+    """Says when a failed key is retried: after a pause that doubles from ``first_s`` to ``most_s``."""
 
     first_s: float = RETRY_FIRST_S
     most_s: float = RETRY_MAX_S
     firm: bool = False
-    """True if the pause is waited out even when the key is added again; otherwise that ends it."""
+    """True if the pause lasts even when the key is added again. Otherwise adding the key ends the pause."""
 
 
 class WorkQueue(Generic[K]):
-    """Calls ``handle(key)`` for every key added. What it returns is when to look again (seconds), or None.
+    """Calls ``handle(key)`` for every key added. The handler returns in how many seconds to call it again, or None.
 
     An exception is a failed attempt: it is logged, and the key comes back as ``retry`` says until an attempt succeeds. Whatever
     the exception, other keys are not disturbed.
 
-    ``parallel`` counts the keys of one ``lane``. Where a tenant decides how long a handler waits, each namespace needs its own.
+    ``parallel`` limits how many keys of one ``lane`` are handled at once. Where a tenant decides how long a handler waits, each
+    namespace needs its own lane.
     """
 
     def __init__(
@@ -76,7 +77,10 @@ class WorkQueue(Generic[K]):
         self._open = False
 
     def start(self) -> None:
-        """Begins handling; keys may have been added before. Handlers get this caller's context variables, not an adder's."""
+        """Starts handling keys, also those added before.
+
+        Handlers get this caller's context variables, not those of the callers of :meth:`add`.
+        """
         self._context = contextvars.copy_context()
         self._open = True
         self._dispatch()
@@ -91,7 +95,7 @@ class WorkQueue(Generic[K]):
         await cancel_and_wait(*running)
 
     def add(self, key: K) -> None:
-        """Has ``key`` handled now, or right after the look that is going on."""
+        """Has ``key`` handled now, or right after its running handler ends."""
         if key in self._dirty or (self._retry.firm and key in self._failing and key in self._timers):
             return
         self._stop_timer(key)
@@ -104,10 +108,10 @@ class WorkQueue(Generic[K]):
         """Has ``key`` handled in ``delay_s`` unless it is handled before; a later call replaces an earlier one."""
         self._stop_timer(key)
         if key not in self._dirty:
-            self._timers[key] = asyncio.get_running_loop().call_later(max(0.0, delay_s), self._fire, key)
+            self._timers[key] = asyncio.get_running_loop().call_later(max(0.0, delay_s), self._on_timer, key)
 
     def cancel(self, key: K) -> None:
-        """Forgets ``key`` and cuts its handler off. If it is added again, the next look waits until that handler has ended."""
+        """Forgets ``key`` and cancels its handler. If the key is added again, the next handler waits until that one has ended."""
         self._stop_timer(key)
         self._failing.pop(key, None)
         self._dirty.discard(key)
@@ -126,7 +130,7 @@ class WorkQueue(Generic[K]):
         if (timer := self._timers.pop(key, None)) is not None:
             timer.cancel()
 
-    def _fire(self, key: K) -> None:
+    def _on_timer(self, key: K) -> None:
         self._stop_timer(key)
         self.add(key)
 
@@ -149,7 +153,7 @@ class WorkQueue(Generic[K]):
             pause_s = await self._handle(key)
             self._failing.pop(key, None)
         except Exception as error:  # noqa: BLE001 - one key's fault must not stop the others; logged, and tried again
-            pause_s = self._failed(key, error)
+            pause_s = self._note_failure(key, error)
         if pause_s is not None and self._open and key not in self._cancelled:
             self.add_after(key, pause_s)
 
@@ -165,13 +169,13 @@ class WorkQueue(Generic[K]):
             self._waiting.setdefault(self._lane(key), deque()).append(key)
         self._dispatch()
 
-    def _failed(self, key: K, error: Exception) -> float:
+    def _note_failure(self, key: K, error: Exception) -> float:
         backoff = self._failing.setdefault(key, Backoff(self._retry.first_s, self._retry.most_s, random=self._random))
-        pause_s, line = backoff.failed(), "%s: %s failed %d times: %s"
+        pause_s, log_format = backoff.failed(), "%s: %s failed %d times: %s"
         if isinstance(error, VeilError):
-            log.warning(line, self.name, getattr(key, "text", key), backoff.failures, f"{error.reason}: {error.message}")
+            log.warning(log_format, self.name, getattr(key, "text", key), backoff.failures, f"{error.reason}: {error.message}")
         else:
-            log.error(line, self.name, getattr(key, "text", key), backoff.failures, type(error).__name__, exc_info=error)
+            log.error(log_format, self.name, getattr(key, "text", key), backoff.failures, type(error).__name__, exc_info=error)
         if self._retry.firm:
             self._dirty.discard(key)
         return pause_s

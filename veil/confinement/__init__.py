@@ -1,1 +1,1 @@
-"""Confines the programs of others that read a tenant's files."""
+"""Confines the third-party programs that read a tenant's files."""

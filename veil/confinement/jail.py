@@ -1,6 +1,6 @@
 """Runs a program where it sees only the machine's programs and the directories that it was given. Source: namespaces(7).
 
-What restic, kustomize, helm and sops read is a tenant's. So each gets namespaces of its own:
+restic, kustomize, helm and sops read a tenant's files. So each gets Linux namespaces of its own:
 - mounts: a link in the data or in a forged repository leads to nothing of the machine's that could be read or changed;
 - network: it reaches only the socket that the node listens on there, whatever a server redirects it to;
 - processes: restic signals the process that a lock names, and the tenant can write locks;
@@ -26,7 +26,7 @@ EXIT_UNCONFINED = 125
 """The exit code if the program was not started."""
 
 CHOWN, DAC_OVERRIDE, FOWNER, FSETID = 0, 1, 3, 4
-"""The capabilities that a plan may keep. None of them makes devices, mounts or leaves a changed root."""
+"""The capabilities that a plan may keep. None of them lets a program make devices, mount, or leave a changed root."""
 
 TMP_MIB = 256
 """The memory for packs that wait to be sent: restic fills some eight of 16 MiB at a time."""
@@ -52,18 +52,18 @@ def _mount(source: str, target: str, flags: int, kind: str = "", options: str = 
 
 
 def _bind(source: str, target: str, flags: int) -> None:
-    """Shows ``source`` without what is mounted below it, and with no more rights than it has."""
+    """Bind-mounts ``source`` without what is mounted below it, and keeps the restrictions of its present mount."""
     Path(target).parent.mkdir(parents=True, exist_ok=True)
     if Path(source).is_dir():
         Path(target).mkdir()
     else:
         Path(target).touch()
     _mount(source, target, _BIND)
-    had = os.statvfs(target).f_flag & (_RDONLY | _NOSUID | _NODEV | _NOEXEC)
-    _mount("", target, _BIND | _REMOUNT | _NOSUID | had | flags)
+    present_flags = os.statvfs(target).f_flag & (_RDONLY | _NOSUID | _NODEV | _NOEXEC)
+    _mount("", target, _BIND | _REMOUNT | _NOSUID | present_flags | flags)
 
 
-def _separate() -> None:
+def _enter_namespaces() -> None:
     user, group = os.geteuid(), os.getegid()
     _call("unshare", _NEW_MOUNTS | _NEW_NAME | _NEW_PROCESSES | _NEW_NETWORK | (_NEW_USERS if user else 0))
     if user:
@@ -80,7 +80,7 @@ def _listen(node: socket.socket, host: str, port: int) -> None:
         socket.send_fds(node, [b"."], [listener.fileno()])
 
 
-def _furnish(plan: dict[str, Any]) -> None:
+def _build_root(plan: dict[str, Any]) -> None:
     root = plan["root"]
     _mount("tmpfs", root, _NOSUID | _NODEV, "tmpfs", f"size={plan.get('files_mib', 4)}m,mode=700")
     for path in plan.get("system", _SYSTEM):
@@ -111,21 +111,24 @@ def _become_program(plan: dict[str, Any]) -> None:
     if plan["file_bytes"]:
         resource.setrlimit(resource.RLIMIT_FSIZE, (plan["file_bytes"],) * 2)
     _call("prctl", _PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)  # or root would get all capabilities back with the next program
-    rights = sum(1 << one for one in plan["capabilities"])
-    _call("capset", struct.pack("Ii", _CAPABILITY_VERSION, 0), struct.pack("6I", rights, rights, 0, 0, 0, 0))
+    capability_mask = sum(1 << capability for capability in plan["capabilities"])
+    _call("capset", struct.pack("Ii", _CAPABILITY_VERSION, 0), struct.pack("6I", capability_mask, capability_mask, 0, 0, 0, 0))
     os.execve(plan["command"][0], plan["command"], plan["environment"])  # noqa: S606
 
 
 def main() -> int:
-    """Returns the program's exit code, or 128 and its signal. SIGINT asks it to end; SIGTERM kills it and all that it started."""
+    """Runs the plan, and returns the program's exit code, or 128 plus its signal.
+
+    SIGINT asks the program to end. SIGTERM kills it and all that it started.
+    """
     _call("prctl", _PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0)
     with socket.socket(fileno=int(sys.argv[1])) as node, node.makefile("rb") as lines:
         plan = json.loads(lines.readline())
         Path("/proc/self/oom_score_adj").write_text("1000")
-        _separate()
+        _enter_namespaces()
         if plan["listen"]:
             _listen(node, *plan["listen"])
-    _furnish(plan)
+    _build_root(plan)
     child = os.fork()
     if not child:
         _become_program(plan)

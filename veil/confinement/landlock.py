@@ -57,7 +57,7 @@ def _call(function: str, *arguments: int | bytes) -> int:
     return result
 
 
-def _furnish(plan: dict[str, Any]) -> None:
+def _fill_root(plan: dict[str, Any]) -> None:
     root = plan["root"]
     for name in ("bin", "tmp"):
         Path(root, name).mkdir()
@@ -85,7 +85,10 @@ def _restrict_files(plan: dict[str, Any]) -> None:
 
 
 def _filter_calls() -> None:
-    """A rule of classic BPF is an operation, how many rules to skip if it holds and if not, and its operand."""
+    """Installs a seccomp filter that allows only the ALLOWED system calls, and the reading of limits.
+
+    A rule of classic BPF is an operation, how many rules to skip if it holds and if not, and its operand.
+    """
     if os.uname().machine != "x86_64":
         raise OSError("the filter of system calls is written for x86_64")
     allow, refuse = (_RETURN, 0, 0, _ALLOW), (_RETURN, 0, 0, _FAIL | errno.ENOSYS)  # libraries then try an older call
@@ -101,13 +104,16 @@ def _filter_calls() -> None:
 
 
 def main() -> None:
-    """Becomes the program. What it starts stays in its process group, and ends after ``cpu_s`` if nothing kills that."""
+    """Confines this process, and replaces it with the program.
+
+    What the program starts stays in its process group, and ends after ``cpu_s`` of processor time if nothing kills the group.
+    """
     _call("prctl", _PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0)
     os.setpgid(0, 0)
     with open(int(sys.argv[1]), "rb") as lines:
         plan = json.loads(lines.readline())
     Path("/proc/self/oom_score_adj").write_text("1000")
-    _furnish(plan)
+    _fill_root(plan)
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     resource.setrlimit(resource.RLIMIT_CPU, (plan["cpu_s"],) * 2)
     resource.setrlimit(resource.RLIMIT_DATA, (plan["memory_bytes"],) * 2)

@@ -2,10 +2,11 @@
 
 Each node decides this alone, and nodes of all releases prefer the same order. A home node is alive while the registry has it as a
 member and SWIM has not found it dead or gone. So a suspect keeps its work, and a node that starts takes nothing over. A node
-that stands aside comes last.
+that stands aside (:mod:`veil.mesh.aside`) comes last.
 
-SWIM never declares a member dead that it has not heard, as happens when a cluster restarts without it. A node passes over such a
-member after :data:`UNHEARD_MAX_S`, but only in company that could have declared it dead: a node that is cut off keeps waiting.
+SWIM never declares a member dead that it has never heard from, as happens when a cluster restarts without it. A node skips such
+a member after :data:`UNHEARD_MAX_S`, but only while enough members are alive to declare a death. So a node that is cut off keeps
+waiting.
 
 This is no lock. Two nodes may act for a moment, and the registry then accepts one write for each generation.
 
@@ -51,7 +52,7 @@ class ActingHome:
         """What the last :meth:`sync` found, by namespace."""
         self._unheard_since_s: dict[PeerId, float] = {}
         self._members: tuple[list[Member], dict[PeerId, Member]] = [], {}
-        """The mesh's last answer, and its members by peer: loops ask for each of their objects."""
+        """Caches the mesh's last list of members, and the same by peer, because loops ask once for each of their objects."""
         self._aside: set[PeerId] = set()
 
     def of(self, namespace: NamespaceId, needs: ReleaseFeature | None = None) -> PeerId | None:
@@ -61,11 +62,11 @@ class ActingHome:
     def among(self, homes: Iterable[PeerId], needs: ReleaseFeature | None = None) -> PeerId | None:
         """Returns the node that acts where only ``homes`` can, such as those that hold a key.
 
-        This node is able to do what it asks about, and so is a member that has said nothing yet.
+        This node counts as having the feature ``needs``, and so does a member that has not been heard from yet.
         """
-        if (seen := self._mesh.members()) != self._members[0]:
-            self._members = seen, {member.peer: member for member in seen}
-            self._aside = standing_aside(seen)
+        if (members := self._mesh.members()) != self._members[0]:
+            self._members = members, {member.peer: member for member in members}
+            self._aside = standing_aside(members)
         for peer in sorted(homes, key=lambda home: home in self._aside):
             member = self._members[1].get(peer) or Member(peer=peer, state=PeerState.SUSPECT, incarnation=0)
             is_silent = _is_unheard(member) and not member.metadata
@@ -76,9 +77,9 @@ class ActingHome:
         return None
 
     def since_s(self, namespace: NamespaceId) -> float | None:
-        """Returns when :meth:`sync` first saw the node act that acts now, by the monotonic clock; None until it has."""
-        seen, peer = self._seen.get(namespace), self.of(namespace)
-        return seen.since_s if seen is not None and peer is not None and seen.peer == peer else None
+        """Returns when :meth:`sync` first saw the present acting node act, by the monotonic clock; None until it has."""
+        record, peer = self._seen.get(namespace), self.of(namespace)
+        return record.since_s if record is not None and peer is not None and record.peer == peer else None
 
     def acts(self, name: str, needs: ReleaseFeature | None = None) -> bool:
         """True if this node acts now for the namespace that is called ``name``."""
@@ -94,24 +95,24 @@ class ActingHome:
 
     async def sync(self) -> None:
         """Notes which members are unheard and which nodes act. The projection must have caught up with the chain."""
-        now_s, before = self._clock.monotonic_s(), self._ours()
+        now_s, own_before = self._clock.monotonic_s(), self._ours()
         self._note_unheard(now_s)
         acting = {
             namespace_of(row.object_id): self.of(namespace_of(row.object_id))
             for row in self._projection.objects(KINDS["Namespace"])
         }
-        kept = {namespace: seen for namespace, seen in self._seen.items() if seen.peer == acting.get(namespace)}
-        self._seen = {namespace: kept.get(namespace, _Acting(peer, now_s)) for namespace, peer in acting.items()}
-        if self._ours() != before:
+        unchanged = {namespace: record for namespace, record in self._seen.items() if record.peer == acting.get(namespace)}
+        self._seen = {namespace: unchanged.get(namespace, _Acting(peer, now_s)) for namespace, peer in acting.items()}
+        if self._ours() != own_before:
             self._on_change()
 
     def _ours(self) -> set[NamespaceId]:
-        return {namespace for namespace, seen in self._seen.items() if seen.peer == self._mesh.peer_id}
+        return {namespace for namespace, record in self._seen.items() if record.peer == self._mesh.peer_id}
 
     def _note_unheard(self, now_s: float) -> None:
         members = self._mesh.members()
-        has_company = sum(one.state is PeerState.ALIVE for one in members) >= accusers_for_death(len(members))
-        unheard = [one.peer for one in members if has_company and _is_unheard(one)]
+        has_enough_accusers = sum(member.state is PeerState.ALIVE for member in members) >= accusers_for_death(len(members))
+        unheard = [member.peer for member in members if has_enough_accusers and _is_unheard(member)]
         self._unheard_since_s = {peer: self._unheard_since_s.get(peer, now_s) for peer in unheard}
 
     def _is_alive(self, member: Member) -> bool:

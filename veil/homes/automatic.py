@@ -3,7 +3,7 @@
 from veil.types import Obj
 
 LABEL, AUTOMATIC = "veil.dev/homes", "automatic"
-"""Founding gives an organisation's namespace this label. It goes when the owner changes the list."""
+"""Founding gives an organisation's namespace this label. It is removed when the owner changes the list of home nodes."""
 
 
 def has_automatic_homes(namespace: Obj) -> bool:

@@ -5,12 +5,12 @@ from typing import NamedTuple
 
 
 class EndedRound(NamedTuple):
-    """A round that ended just now for this node. There is no figure of anybody's in it, and no other member."""
+    """Describes a round that has just ended for this node. It has no resource figures, and names no other member."""
 
     round: bytes
     role: str
-    """``coordinator`` or ``member``, of the committee."""
+    """This node's role in the round: ``coordinator``, or ``member`` of the committee."""
     took_s: float
     steps_ms: Mapping[str, int]
-    """From the beginning to the end of each step."""
+    """For each step, the time from the round's beginning to the step's end."""
     facts: Mapping[str, str | int]

@@ -1,8 +1,8 @@
 """Defines the metrics that a node counts while it works. :mod:`veil.api.metrics.exposition` adds those of its objects.
 
-One process is one node, so that these are the process's, as its log is: whoever does something counts it here. No label names
-another member: each decision tells a little of who has room, and counts by member would add it up for whoever reads them.
-docs/reference/metrics.md has each one with its alarm.
+One process is one node, so the metrics are global, as the log is: each component counts its own work here. No label names
+another member: each decision reveals a little about which nodes have room, and counts by member would add that up for a reader.
+docs/reference/metrics.md lists each metric with its alarm.
 """
 
 from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram, disable_created_metrics
@@ -14,7 +14,7 @@ disable_created_metrics()  # type: ignore[no-untyped-call]  # a second series fo
 REGISTRY = CollectorRegistry()
 
 UNKNOWN = float("nan")
-"""Of a gauge before it was first read: no alarm compares true with it."""
+"""The value of a gauge before its first measurement. No comparison in an alarm is true for it."""
 
 BUILD = Gauge("veil_build_info", "Always 1.", ["version"], registry=REGISTRY)
 BUILD.labels(__version__).set(1)

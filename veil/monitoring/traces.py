@@ -1,6 +1,6 @@
 """Sends placement rounds as traces to the operator's OpenTelemetry collector. Without one nothing is imported or sent.
 
-Like what is counted (:mod:`veil.monitoring.metrics`), they are the process's: whoever ends a round tells it here.
+Like the metrics (:mod:`veil.monitoring.metrics`), traces are global to the process: the code that ends a round reports it here.
 """
 
 from collections.abc import Callable, Mapping
@@ -13,7 +13,10 @@ _close: Callable[[], None] | None = None
 
 
 def begin(endpoint: str, node: str) -> None:
-    """From now on the collector at ``endpoint`` (http://host:4318) is told. Raises ConfigInvalid without the extra ``traces``."""
+    """Starts sending rounds to the collector at ``endpoint`` (http://host:4318).
+
+    Raises ConfigInvalid without the extra ``traces``.
+    """
     global _tell, _close
     try:
         from veil.monitoring.spans import Spans, exporter
@@ -27,7 +30,7 @@ def begin(endpoint: str, node: str) -> None:
 
 
 def end() -> None:
-    """Blocks until what waits is sent, or cannot be."""
+    """Stops tracing. Blocks until the queued spans are sent, or sending has failed."""
     global _tell, _close
     if _close is not None:
         _close()
@@ -35,6 +38,6 @@ def end() -> None:
 
 
 def round_ended(round: bytes, role: str, took_s: float, steps_ms: Mapping[str, int], **facts: str | int) -> None:
-    """Nothing where there is no collector."""
+    """Reports a round to the collector. Does nothing if there is no collector."""
     if _tell is not None:
         _tell(EndedRound(round, role, took_s, steps_ms, facts))

@@ -17,12 +17,12 @@ def level_of(line: str, default: int) -> int:
     """Returns the level that a child's line names at its start or after its time, as Python and haproxy write it."""
     if line.startswith("Traceback "):
         return logging.ERROR
-    found = _LEVEL.match(line)
-    return _LEVELS.get(found[1], default) if found else default
+    match = _LEVEL.match(line)
+    return _LEVELS.get(match[1], default) if match else default
 
 
 class Lines(logging.Formatter):
-    """One line for each record; a traceback is indented below it."""
+    """Formats each record as one line. A traceback is indented below it."""
 
     def formatMessage(self, record: logging.LogRecord) -> str:  # noqa: N802 - logging's own name
         record.message = printable(record.message)

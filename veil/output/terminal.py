@@ -1,6 +1,6 @@
 """Draws spinners and boxed tables. Only this module imports rich.
 
-rich moves the cursor, so it writes past :mod:`veil.output.screen`, and it reads brackets in a ``str`` as markup. So it gets
+rich moves the cursor, so it bypasses :mod:`veil.output.screen`, and it reads brackets in a ``str`` as markup. So it gets
 each text as a printable ``Text``, and colours come only from :class:`StyledText`.
 """
 
@@ -53,18 +53,18 @@ class TerminalWriter:
 
     def table(self, table: BoxedTable) -> None:
         title, caption = _text(StyledText(table.title, "bold")), _text(StyledText(table.caption, "dim italic"))
-        drawn = Table(title=title, caption=caption, title_justify="left", caption_justify="left", show_lines=table.lines)
+        rich_table = Table(title=title, caption=caption, title_justify="left", caption_justify="left", show_lines=table.lines)
         for index, column in enumerate(table.columns):
-            drawn.add_column(_text(column), no_wrap=index < table.unwrapped)
+            rich_table.add_column(_text(column), no_wrap=index < table.unwrapped)
         for row in table.rows:
-            drawn.add_row(*map(_text, row))
-        self._console.print(drawn)
+            rich_table.add_row(*map(_text, row))
+        self._console.print(rich_table)
 
     @contextmanager
     def spinner(self, text: str) -> Iterator[Callable[[str], None]]:
         """Shows ``text`` while the block runs. Yields a function that replaces the text."""
         with self._console.status(_text(text)) as status:
-            yield lambda other: status.update(_text(other))
+            yield lambda new_text: status.update(_text(new_text))
 
 
 def _text(part: str | StyledText) -> Text:
