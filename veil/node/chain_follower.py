@@ -23,7 +23,7 @@ CATCH_UP_POLL_S = 0.1
 CATCH_UP_RETRY_S = 2.0
 
 SILENCE_MAX_S = 60.0
-"""Five of Ethereum's slots. When the chain could not be read for longer, what is shown may be old."""
+"""How long the chain may go unread before the node reports that its objects may be outdated: five of Ethereum's slots."""
 
 CLOCK_OFF_MAX_S = 120
 """How far this node's clock may differ from the timestamp of a new block.
@@ -33,12 +33,14 @@ Certificates, rounds and leases tolerate a few minutes.
 """
 
 STEADY_S = 10.0
-"""Old blocks say something of the clock only if they come at least so far apart, and their ages differ by less. The ages of
-blocks that a machine fetches after an absence shrink, and a block that ends a standstill may be the only old one."""
+"""Old blocks count against this node's clock only if they come at least this far apart, and their ages differ by less.
+
+The ages of blocks that a machine fetches after an absence shrink, and a block that ends a standstill may be the only old one.
+"""
 
 
 class ChainFollower:
-    """Keeps ``projection`` where ``chain`` is. :meth:`run` and :meth:`catch_up` never raise a VeilError.
+    """Keeps ``projection`` up to date with ``chain``. :meth:`run` and :meth:`catch_up` never raise a VeilError.
 
     ``on_block`` is given each block with events once the projection has it.
     """
@@ -63,7 +65,7 @@ class ChainFollower:
         self.judge_away: Callable[[], str] = str
         """Says why the last look at the chain failed, long before that is a :attr:`problem`; empty if it did not."""
         self.caught_up = False
-        """Whether the projection has once been where the chain was: before that, absence from it means nothing."""
+        """True once the projection has reached the chain's head. Until then, an object that it lacks may only be unread."""
 
     @property
     def standstill(self) -> Standstill | None:
@@ -117,7 +119,7 @@ class ChainFollower:
             unsubscribe()
 
     async def catch_up(self, read_ahead: Callable[[], Awaitable[None]] | None = None) -> None:
-        """Returns once :attr:`caught_up` is true. ``read_ahead`` first fetches what counts ahead of the chain."""
+        """Returns once :attr:`caught_up` is true. ``read_ahead`` first fetches the state channel's updates."""
         while not self.caught_up:
             try:
                 head = await self._chain.head()

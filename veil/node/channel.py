@@ -1,8 +1,8 @@
 """The state channel is switched on while the cluster's policy names a contract for it (:mod:`veil.channel`).
 
-While it is off, objects are written to the chain. When a cluster gives its channel up, home nodes first bring everything that is
-ahead of the chain onto it, and nothing new is certified. A channel on standby is used only during a standstill
-(:mod:`veil.channel.standby`).
+While it is off, objects are written to the chain. A namespace's *ledger* holds the objects that were written through the channel
+and are ahead of the chain. When a cluster gives its channel up, home nodes first bring these onto the chain, and nothing new is
+certified. A channel on standby is used only during a standstill (:mod:`veil.channel.standby`).
 """
 
 import asyncio
@@ -27,7 +27,7 @@ SYNC_S = 10.0
 """How often the node compares its ledgers with another member's, to find updates that it has missed."""
 
 NEW_S = 0.5
-"""How often it compares them while it has a new journal, and signs nothing."""
+"""How often the node compares its ledgers while its channel's journal is new. During that time it signs nothing."""
 
 ANCHOR_S = 30.0
 SETTLE_S = 15.0
@@ -44,7 +44,7 @@ def _channel_in_policy(policy: bytes) -> str:
 class ChannelSwitch:
     """Writes objects to the channel while there is one, else to the chain. Implements :class:`veil.chain.ports.Objects`.
 
-    ``make`` gives the channel of a contract, with its file.
+    ``make`` opens a channel, given the path of its database and the address of its contract.
     """
 
     def __init__(
@@ -77,7 +77,7 @@ class ChannelSwitch:
 
     @property
     def has_ledgers(self) -> bool:
-        """False while this node, after its start, an absence or a standstill that it spent cut off, fetches the ledgers."""
+        """False while this node fetches the ledgers after its start, an absence, or a standstill in which it was cut off."""
         return not self._was_cut_off or self._is_current
 
     @property
@@ -97,7 +97,7 @@ class ChannelSwitch:
 
     @property
     def is_on(self) -> bool:
-        """True if updates are certified now."""
+        """True if the channel that the policy names is open on this node, so that it can certify updates."""
         return self._channel is not None and self._channel.address == self._policy_address()
 
     def follow_policy(self) -> None:

@@ -30,7 +30,10 @@ BOUNDS = {
     "node.log": DEV_LOG_MAX_BYTES,
     "containerd.log": DEV_LOG_MAX_BYTES,
 }
-"""The services' process bounds haproxy's log, and its own unless it keeps failing to start. `veil dev` makes the last two."""
+"""The size at which the node trims each file.
+
+The services' process bounds haproxy's log, and its own unless it keeps failing to start. `veil dev` makes the last two.
+"""
 
 
 class ChildLogs:
@@ -50,7 +53,10 @@ class ChildLogs:
             log.warning("the logs of child processes cannot be maintained: %s", error.strerror)
 
     def _read_and_trim(self) -> list[tuple[int, str, str]]:
-        """Returns the new warnings and errors. A line that names no level is one: haproxy's, or the last of a crash."""
+        """Returns the new warnings and errors.
+
+        A line without a level counts as a warning: it is haproxy's, or the last of a crash.
+        """
         lines = [
             (level_of(line, logging.WARNING), path.name, line) for path in self._read_bytes for line in self._new_lines(path)
         ]

@@ -51,7 +51,10 @@ def launcher_path() -> Path:
 
 
 class ControllersChild:
-    """Runs until cancelled. The child ends by itself when its standard input closes, so it never outlives the node."""
+    """Keeps the controllers' process running until it is cancelled.
+
+    The child ends by itself when its standard input closes, so it never outlives the node.
+    """
 
     def __init__(
         self,
@@ -66,7 +69,7 @@ class ControllersChild:
     ) -> None:
         """``everybody`` is the socket that shows all objects, and not only those that this node is in charge of.
 
-        With ``is_needed``, the child starts only once that returns True. A small member so saves its memory.
+        With ``is_needed``, the child starts only once that returns True. This saves memory on a small member.
         """
         self._is_needed = is_needed
         self.is_unneeded = is_needed is not None

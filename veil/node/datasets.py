@@ -47,7 +47,7 @@ class NodeDatasets:
         self._obstacles: dict[str, str] = {}
 
     def offers(self, cluster: ClusterId) -> tuple[DatasetOffer, ...]:
-        """Returns what the node publishes."""
+        """Returns the offers of its datasets that the node publishes in the registry."""
         return dataset_offers(
             [
                 dataset_offer(cluster, name, terms.dataset.owners, contact=terms.dataset.contact, revision=terms.revision)
@@ -62,7 +62,10 @@ class NodeDatasets:
         return is_changed or self._obstacles != before
 
     async def check_folders(self) -> None:
-        """Finds the folders that are missing. It is apart from :meth:`sync`: no silent NFS server delays a withdrawal."""
+        """Finds the folders that are missing.
+
+        It is separate from :meth:`sync`, so that a silent NFS server cannot delay the withdrawal of an approval.
+        """
         missing = {}
         for name, terms in self._site.terms.items():
             try:

@@ -1,4 +1,4 @@
-"""The node drafts changes of the policy as calls of the registry, for a holder of the role: its own account signs none."""
+"""The node drafts policy changes as calls of the registry. An account with the needed role signs them, never the node."""
 
 from eth_utils.address import is_address, to_checksum_address
 

@@ -1,10 +1,10 @@
 """Drains a node for its operator, so that its replicas move to other nodes, or evicts a single replica.
 
-A cordoned node is emptied for as long as a user asks for it, and any node outside its hours. Each replica waits for its turn
-(:mod:`veil.node.moves`). Placement then moves it: it runs on here until another node is ready to take it over. One with data here
-stops instead if a user asks, and is placed again after the cordon. A drain is not a state of the node: a user who stops asking
-leaves it cordoned, with what has left gone and the rest as it was.
-Only a forced drain lasts until the node is uncordoned: its guests get notice (:mod:`veil.node.lending.reclaiming`).
+A cordoned node is emptied for as long as a user asks for it, and any node outside its hours. Each replica waits for its *turn*,
+the permission to leave (:mod:`veil.node.moves`). Placement then moves it: it runs on here until another node is ready to take it
+over. A replica with data here stops instead if a user asks, and is placed again after the cordon. A drain is not a state of the
+node: when the user stops asking, the node stays cordoned and keeps the replicas that have not left. Only a forced drain lasts
+until the node is uncordoned: its guests get notice (:mod:`veil.node.lending.reclaiming`).
 """
 
 from collections.abc import Callable
@@ -24,7 +24,7 @@ ASKED_S = 15.0
 """How long a drain goes on after it was last asked for."""
 
 TURN_S = 30.0
-"""Where no node gives turns, a replica that has not gone by then holds up the next one of its workload no longer."""
+"""How long a replica that is leaving holds up the next one of its workload, where no node gives turns."""
 
 PERIOD_S = 0.5
 
@@ -32,7 +32,7 @@ NAMED_MAX = 10
 """How many of this node's replicas the error lists when a user names one that is not here."""
 
 LEFT_STATUSES = ("Leaving", "Gone")
-"""What the registry says of a node that was a member."""
+"""The registry has one of these statuses for a former member."""
 
 
 class HeldReplicas(Protocol):
@@ -88,7 +88,7 @@ class Draining:
         self._off_duty = False
         self._guests = guests
         self.under_notice: frozenset[ReplicaKey] = frozenset()
-        """The guests that are to move now, if they can."""
+        """The guests that have been given notice, and are to move now if they can."""
         self._turns: dict[ReplicaKey, float] = {}
         """When each replica got its turn, by the monotonic clock."""
         self._wanting: set[ReplicaKey] = set()
@@ -177,7 +177,10 @@ class Draining:
         return sorted(self._wanting)
 
     def apply_verdict(self, key: ReplicaKey, verdict: MoveVerdict) -> None:
-        """Gives or takes a replica's turn, for the next :meth:`sync`. Those that no node judges go one after the other."""
+        """Gives or takes a replica's turn, for the next :meth:`sync`.
+
+        Without a verdict, a workload's replicas go one at a time.
+        """
         now_s = self._clock.monotonic_s()
         self._refusals.pop(key, None)
         if verdict not in ("Granted", "Unjudged"):

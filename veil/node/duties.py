@@ -1,4 +1,4 @@
-"""A node's duties are level-triggered loops: each looks at the whole and does what is missing. Nothing is decided here."""
+"""A node's duties are its level-triggered loops: each reads the whole state and does what is missing. Nothing is decided here."""
 
 import asyncio
 import logging
@@ -46,7 +46,7 @@ HEALTH_S = 1.0
 PRUNE_S = 600.0
 DEMAND_S = 15.0
 COPIES_S = 15.0
-"""The writer makes demands and copies; their loops only complete what it could not, so they are in no hurry."""
+"""The writer of objects makes their demands and copies. These two loops only complete what it could not, so they run rarely."""
 SOON_S = 0.5
 
 STATUS_REST_S, SERVICES_REST_S, APPENDS_REST_S = 0.1, 0.2, 0.25
@@ -59,7 +59,7 @@ class Duties:
     def __init__(self, parts: NodeParts) -> None:
         self._parts = parts
         self.figures = FigureFilter()
-        """Hides the figures of the Instances here, as a filter of the handler that writes the log."""
+        """This filter of the log's handler keeps the resource amounts of this node's Instances out of the log."""
         if (slots := parts.work.hosting.slots) is not None:
             slots.on_figures = self.figures.learn
         self._templates = BoundTemplates()
@@ -130,7 +130,7 @@ class Duties:
         }
 
     def _guard_with_chain(self, loop: Periodic) -> Work:
-        """Returns the loop's work, which does nothing while it needs the chain and that has not been read."""
+        """Returns the loop's work, which does nothing until the node has caught up if the loop ``needs_chain``."""
 
         async def work_if_caught_up() -> None:
             if self._parts.state.follower.caught_up:

@@ -19,7 +19,7 @@ UNKNOWN = "unknown"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Guests:
-    """Says whose a workload is, and what the current terms allow it."""
+    """Says which organisation owns a workload, and what the current terms allow it."""
 
     lending: Lending
     book: GuestBook
@@ -54,7 +54,7 @@ class Guests:
         return terms.lends_to(self.organisation(workload)) and self.is_open()
 
     def is_open(self) -> bool:
-        """True if the hours last for longer than the notice that a new guest is owed."""
+        """True if the hours of lending go on for longer than the notice that a new guest is owed."""
         terms = self.lending.terms
         return closes_at_s(terms.hours, self.clock.now_s(), within_s=terms.notice_s) is None
 
@@ -64,7 +64,10 @@ class Guests:
         return terms, self.is_open(), {name for name, stay in self.book.stays.items() if stay.is_ending(terms, now_s)}
 
     def stay_name(self, workload: ObjectId) -> str:
-        """Returns the name of the workload's stay. A new workload under an old name has another."""
+        """Returns the key under which the node records how long the workload has been here, its *stay*.
+
+        A new workload under an old name has another key.
+        """
         row = self.projection.object(KINDS["Workload"], workload)
         envelope = envelope_of(row) if row is not None else None
         return (workload + (envelope.uid if envelope is not None else b"")).hex()

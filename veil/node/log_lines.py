@@ -1,7 +1,7 @@
 """A node writes its log as text or JSON, and never as a flood.
 
-The same text is written once a second at most, and ever more rarely while it keeps coming. Of warnings and errors one place in
-the code has BURST lines at once and one a second after that. The next line of that place says how many were left out.
+The same text is written once a second at most, and ever more rarely while it keeps coming. One logging statement may write BURST
+warnings or errors at once, and one a second after that. Its next line says how many were left out.
 """
 
 import json
@@ -23,7 +23,7 @@ PRIORITIES = {logging.CRITICAL: 2, logging.ERROR: 3, logging.WARNING: 4, logging
 AGAIN_S = 1.0
 AGAIN_MAX_S = 60.0
 QUIET_S = 10.0
-"""After this long without a text, its pause starts again at AGAIN_S."""
+"""When a text has not come for this long, the pause between its repetitions starts again at AGAIN_S."""
 
 BURST = 20
 REMEMBERED = 1024

@@ -11,7 +11,10 @@ from veil.concurrency.work_queue import RetryPauses, WorkQueue
 from veil.errors import ChainStands
 
 RETRY = RetryPauses(RETRY_FIRST_S, RETRY_MAX_S, firm=True)
-"""A poke does not shorten these pauses: many changes poke a loop, and hardly any of them mends its failure."""
+"""The pauses after a failed pass.
+
+:meth:`LevelLoop.poke` does not shorten them: many changes poke a loop, and hardly any of them mends its failure.
+"""
 
 REST_FACTOR = 10
 REST_MAX_S = 1.0
@@ -31,7 +34,10 @@ class Periodic:
     _: KW_ONLY
     rest_s: float = 0.0
     needs_chain: bool = False
-    """True if it waits until the chain has been read: before that, absence from the projection means nothing."""
+    """True if the loop waits until the chain has been read.
+
+    Until then, an object that the projection lacks may only be unread.
+    """
     woken_by_kinds: tuple[str, ...] = ()
     """Every change of an object of these kinds wakes it."""
     woken_by_registry: bool = False

@@ -54,7 +54,7 @@ class Introduction:
     offers: Callable[[], NodeOffers] = NodeOffers
     """Returns what the node offers, which changes while it runs."""
     agreed: Callable[[], bytes] = bytes
-    """Returns which policy the node applies."""
+    """Returns the digest of the policy that the node applies."""
     abstains: Callable[[], int] = int
     """Returns the key epoch in which the node can check no decision, 0 for none."""
     stands_aside: Callable[[], bool] = bool
@@ -66,15 +66,18 @@ class MeshAddresses:
 
     addresses: Callable[[], Sequence[str]]
     bootstrap: Mapping[PeerId, tuple[str, ...]] = field(default_factory=dict)
-    """Registered peers are found here, besides where they say themselves. An entry lets no peer in."""
+    """Registered peers are dialled at these addresses too, besides those that they publish. An entry lets no peer in."""
     seats: Callable[[], Mapping[PeerId, Sequence[str]]] = dict
-    """Returns the seats through which a small member reads the registry. They are let in before it has."""
+    """Returns the seats through which a small member reads the registry. The mesh admits them before it is read."""
     local: bool = False
     """True if the whole cluster is on this machine."""
 
 
 class Membership:
-    """Makes the mesh's gate follow the registry, and publishes this node's NodeInfo and presence. It is level-triggered."""
+    """Makes the mesh admit the registry's members, and publishes this node's NodeInfo and presence. It is level-triggered.
+
+    The *presence* is what the node says of itself in the mesh, such as its version and the policy that it applies.
+    """
 
     def __init__(
         self,
@@ -118,7 +121,7 @@ class Membership:
         self._published: tuple[NodeInfo | None, float] = (None, -math.inf)
 
     async def sync(self) -> None:
-        """Opens the gate for exactly the registered members, and publishes a changed NodeInfo."""
+        """Lets exactly the registered members into the mesh, and publishes a changed NodeInfo."""
         members = self._projection.members()
         allowed = {peer: self._dialled_at(peer, row.info.addresses if row.info else ()) for peer, row in members.items()}
         for seat, addresses in self._seats().items():
@@ -132,7 +135,7 @@ class Membership:
         await self._publish()
 
     def announce(self) -> None:
-        """Tells the members a changed presence. Unlike :meth:`sync`, it never waits for the chain."""
+        """Sends the node's presence to the members if it has changed. Unlike :meth:`sync`, it never waits for the chain."""
         dialled = cast(Dialled, judge_reachability(self._mesh.reach(), peer_id_text).reason)
         agrees = PresenceOfOneWhoAgrees(version=__version__, dialled=dialled, agreed=self._agreed())
         epoch, stands_aside = self._abstains(), self._stands_aside()
@@ -147,7 +150,10 @@ class Membership:
         return tuple(dict.fromkeys((*usable, *self._bootstrap.get(peer, ()))))
 
     async def _publish(self) -> None:
-        """Publishes a changed NodeInfo, once the registry's newest is known: what it says of journals must not be lost."""
+        """Publishes a changed NodeInfo, once the node has read the registry's newest.
+
+        That entry names the journal that owns each key share, which must not be lost.
+        """
         row = self._projection.node(self._identity.peer_id)
         if row is None or row.status not in MEMBER_STATUSES or not self._claims.readable or self._chain.standstill:
             return

@@ -32,13 +32,13 @@ from veil.types import Obj
 log = logging.getLogger(__name__)
 
 UNHURRIED = (Duty.DEMANDS, Duty.COPIES)
-"""Catching up with the chain wakes all loops but these, which would be in the writer's way."""
+"""Catching up with the chain wakes all loops but these, which would be in the way of the objects' writer."""
 
 
 async def run_node(settings: NodeSettings, stop: asyncio.Event, words: Callable[[], Obj] = dict) -> None:
     """Starts a node, runs it until ``stop`` is set, and ends it in order. Containers go on.
 
-    ``words`` returns what reasons mean, for the console. Raises what a part cannot recover from.
+    ``words`` returns the explanations of status reasons, for the console. Raises what a part cannot recover from.
     """
     base = make_foundation(settings)
     logging.getLogger().addHandler(base.faults)

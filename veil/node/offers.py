@@ -8,7 +8,10 @@ from veil.wire.offers import NodeOffers
 
 
 def offers_of(settings: NodeSettings, consent: Consent, classes: RuntimeClasses) -> NodeOffers:
-    """Returns what the node publishes. All nodes of a development cluster are one person's, so any account may ask them."""
+    """Returns the offers that the node publishes in the registry.
+
+    All nodes of a development cluster are one person's, so any account may ask them.
+    """
     return NodeOffers(
         network=consent.network,
         pid=consent.pid,

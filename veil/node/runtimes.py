@@ -49,7 +49,10 @@ def make_classes(settings: NodeSettings) -> RuntimeClasses:
 
 
 def _class_in_cluster(name: str, cluster_class: str) -> RuntimeClass:
-    """A node may not read a RuntimeClass, so it sets aside what a virtual machine takes."""
+    """Returns a class of a Kubernetes member.
+
+    The node may not read a RuntimeClass, so for a ``cluster_class`` it sets aside what a virtual machine takes.
+    """
     return RuntimeClass(name=name, overhead_bytes=MACHINE_OVERHEAD_BYTES if cluster_class else 0)
 
 
@@ -70,7 +73,10 @@ def registries_of(settings: NodeSettings) -> Registries:
 def make_runtime(
     settings: NodeSettings, classes: RuntimeClasses = RUNC_ALONE, *, for_containers: bool = True, key: DiskKey | None = None
 ) -> Runtime:
-    """Returns the driver, not started yet. One that is not ``for_containers`` makes none. Raises ConfigInvalid."""
+    """Returns the driver, not started yet.
+
+    Without ``for_containers`` it is not set up to create containers. Raises ConfigInvalid.
+    """
     if settings.runtime == "kubernetes":
         raise ConfigInvalid(
             "this node runs pods, and has no access to the container runtimes of its cluster",
@@ -122,9 +128,9 @@ async def leave_room(
     *,
     notice: bool = False,
 ) -> list[str]:
-    """Lets all containers together have what the node does not use itself, and as much weight as was promised to them.
+    """Limits all containers together to the room that the node does not use itself, with a CPU weight for their promised part.
 
-    With a ``share``, guests have that, and the weight is fixed. ``notice`` is true while a guest has been told to leave.
+    With a ``share``, guests are limited to it, and the weight is fixed. ``notice`` is true while a guest has been told to leave.
     Returns the names of the limits that the kernel does not hold afterwards.
     """
     whole, machine_milli = _limits_of_all(settings, own_bytes), measure_machine(settings.directory).cpu_milli
@@ -188,9 +194,9 @@ def make_image_store(settings: NodeSettings) -> Runtime:
 
 
 def make_services(settings: NodeSettings, on_served: Callable[[], object]) -> CarrierSupervisor | None:
-    """Returns what serves Instances; None where they are not on links of the node's.
+    """Returns the supervisor of the *carrier*, the process that carries connections to Instances; None without containerd.
 
-    It lives below their cgroup, and ends with them.
+    The carrier runs below the Instances' cgroup, and ends with them.
     """
     if settings.runtime != "containerd":
         return None
@@ -210,7 +216,7 @@ def make_networks(
 ) -> Networks | RuntimeNetworks | None:
     """Returns what gives containers their networks; None for a runtime whose containers have the machine's.
 
-    The Docker API takes no namespace: it makes its own.
+    The Docker API accepts no network namespace: Docker makes its own.
     """
     if settings.runtime == "process":
         return None

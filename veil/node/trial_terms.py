@@ -1,4 +1,4 @@
-"""Tells the API what a trial meets in this cluster: which nodes it would ask, and whether the committee counts that."""
+"""Tells the API which nodes a trial would ask, and whether the committee's hourly limit of replicas applies to it."""
 
 from veil.access.table import Content, reads
 from veil.node.instances.permissions import LIKE_FULL, needed_permissions

@@ -105,7 +105,10 @@ class NodeView:
         return self._projection.decision_limit(namespace_of(object_id))
 
     def asker(self, object_id: ObjectId) -> Asker:
-        """Names organisations only where all members count them: older ones would draw other candidates."""
+        """Returns the accounts that own the object, and whether one of them has the role ASK_FREELY.
+
+        It names their organisations only if the least version counts organisations: older nodes would draw other candidates.
+        """
         accounts = self.access.confirmed_owners(namespace_of(object_id))
         waiting = {row.key.decode() for row in self._projection.notices() if row.what is Announced.ASK_FREELY}
         free = not (accounts - waiting).isdisjoint(self._projection.roles().get(_ASK_FREELY_ID, ()))
@@ -119,7 +122,7 @@ class NodeView:
         return (envelope.namespace, self._projection.names.name_of(envelope)) if envelope is not None else ("", "")
 
     def workload_id(self, namespace: str, name: str) -> ObjectId:
-        """Returns the id of the workload that this node's users call so."""
+        """Returns the id of the workload that this node's users know by this name."""
         return self._projection.names.id_of("Workload", namespace, name)
 
     def life(self, object_id: ObjectId) -> bytes:
@@ -132,7 +135,7 @@ class NodeView:
         return self.access.shows_replicas(peer, namespace_of(object_id))
 
     def may_be_home(self, object_id: ObjectId, peer: PeerId) -> bool:
-        """True if ``peer`` is a home node of a workload that exists, or would be for all that is known here."""
+        """True if the workload exists, and ``peer`` is one of its home nodes or none are known yet."""
         row = self._projection.object(KINDS["Workload"], object_id)
         homes = self._named_homes(object_id)
         return row is not None and (homes is None or peer in homes)

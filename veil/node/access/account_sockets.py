@@ -1,7 +1,7 @@
 """Serves the API to accounts that may only look into this node: its operator, a namespace's viewers, holders of a role.
 
-Each guest has a socket of its own to the API, in this node's directory, so that whatever serves them can ask for nothing
-that they may not see. Rights are looked up in the registry's present state at each object.
+Here such an account is called a *guest*. Each has a socket of its own to the API, in this node's directory, so that the console
+can ask for nothing that the guest may not see. Rights are looked up in the registry's present state at each object.
 """
 
 import asyncio

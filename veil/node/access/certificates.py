@@ -52,7 +52,7 @@ class OwnCertificates:
 
 
 class ConsoleCertificate:
-    """Follows the operator's file, which another program renews. Raises ConfigInvalid."""
+    """Loads the console's certificate from the operator's file, which another program renews. Raises ConfigInvalid."""
 
     def __init__(self, path: Path) -> None:
         self._path = path

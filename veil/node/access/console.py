@@ -74,7 +74,7 @@ class ConsoleListener:
             await self._console.close()
 
     async def reload_certificate(self) -> None:
-        """Raises ConfigInvalid, and keeps the last certificate then."""
+        """Loads the operator's certificate again if it has changed. Raises ConfigInvalid, and keeps the last certificate then."""
         if self._certificate is not None:
             self._certificate.reload()
 

@@ -87,7 +87,10 @@ class Endpoint:
         return server
 
     def _write_kubeconfigs(self, config: KubeConfig) -> None:
-        """The node's own comes last, because it says which entries of the operator's file are this node's."""
+        """Writes the operator's kubeconfig and the node's own.
+
+        The node's own comes last, because it says which entries of the operator's file are this node's.
+        """
         own, earlier = self.directory / "kubeconfig", None
         with suppress(ConfigInvalid):
             earlier = kubeconfig.load(own)

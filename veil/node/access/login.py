@@ -75,7 +75,10 @@ class NodeLogin:
         return {"url": offer.url, "state": offer.state, "verifier": offer.verifier}
 
     async def begin(self, code: str, verifier: str, host: str, source: str) -> tuple[Halves, str]:
-        """The halves are those of the session's token, so the console has nothing to keep."""
+        """Completes a sign-in at the provider, and returns the two halves of the session's token, and the user's name.
+
+        The halves make up the whole token, so the console has nothing to keep.
+        """
         session = await self._users().people().begin(SignInProof(verifier, code, f"https://{host}/"), source, LASTS_S)
         secret = session.token.removeprefix(SESSION_PREFIX)
         return Halves(secret[: len(secret) // 2], secret[len(secret) // 2 :]), session.user

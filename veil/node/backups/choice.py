@@ -35,13 +35,13 @@ class ClaimBackups:
     name: str
     copies: Sequence[ListedCopy]
     earlier: Sequence[str] | None = None
-    """The IDs of those that were made of an earlier claim of that name; None if that is not known."""
+    """The IDs of the backups that were made of an earlier claim of that name; None if that is not known."""
     has_files: bool = True
-    """False only if the claim is known to have none."""
+    """False only if the claim is known to have no files."""
     is_waiting: bool = False
-    """True if it waits for the data of a deleted claim, which no command takes back after a restore."""
+    """True if the claim waits for the data of a deleted claim, which no command takes back after a restore."""
     note: str = ""
-    """Why these are the recorded backups; empty if they are the repository's."""
+    """Why ``copies`` comes from the claim's record and not from the repository; empty if the repository was read."""
 
     def fuller_than(self, copy: ListedCopy) -> ListedCopy | None:
         """Returns the last backup with the data, if ``copy`` was made after the claim was emptied."""

@@ -34,13 +34,19 @@ SILENCES_MAX = 12
 
 Action = Literal["copy", "list", "restore"]
 AccessOf = Callable[[Obj, BackedClaim], bytes]
-"""Returns what opens one claim's repository, given the namespace's Secret. Raises InvalidInput."""
+"""Returns the address and the credentials of one claim's repository, given the namespace's Secret. Raises InvalidInput."""
 HolderAt = Callable[[str, str, str], DataHolder | None]
-"""Asks the gate for the node at a place, given the namespace and the name of a claim."""
+"""Returns the node at a place if it may have a claim, given the place and the claim's namespace and name.
+
+A *place* is how the chain names the node that has a claim's data.
+"""
 
 
 class Errands:
-    """Sends orders. ``here`` answers those for this node itself, and ``name_of`` says what people call a node."""
+    """Sends orders to the nodes that have claims.
+
+    ``here`` answers those for this node itself, and ``name_of`` says what people call a node.
+    """
 
     def __init__(
         self,

@@ -44,7 +44,7 @@ class _Job:
 
 
 class BackupJobs:
-    """Serves the protocol. It keeps nothing on disk: an order brings the repository's password along.
+    """Runs the jobs that home nodes order. It keeps nothing on disk: an order brings the repository's password along.
 
     ``has_replaced`` says whether the restore with an ID has replaced a claim's data, also after a restart.
     """
@@ -79,7 +79,10 @@ class BackupJobs:
         return job.progress
 
     def _stop(self, stop: BackupStop) -> BackupAnswer:
-        """A job may replace the data until it has ended. If it did so while it was being stopped, its order starts it again."""
+        """Stops a job, unless it has already replaced the claim's data.
+
+        A job may replace the data until it has ended. If it did so while it was being stopped, its order starts it again.
+        """
         job = self._jobs.get(key := (stop.claim.namespace, stop.id))
         has_replaced, has_ended = self._has_replaced(stop.claim, stop.id), job is None or job.task.done()
         if job is not None and job.task.cancelling():

@@ -23,7 +23,7 @@ def error_text(error: VeilError) -> str:
 
 
 class BackupLedger:
-    """Changes records and claims on the chain. ``apply`` is the writer's; each method raises what that raises.
+    """Changes records and claims on the chain. ``apply`` writes an object there, and each method raises its errors.
 
     ``is_newest`` says whether the chain has a stored object in that generation: the store follows it with a delay.
     """
@@ -55,7 +55,7 @@ class BackupLedger:
         await _retry_on_conflict(write)
 
     async def steer(self, claim: BackedClaim, *, check: Callable[[], None], held: bool, place: str | None = None) -> None:
-        """Forbids or allows programs to start on the claim. In the same write it gets ``place``, unless that is None.
+        """Forbids or allows programs to start on the claim. The same write moves the claim to ``place``, unless that is None.
 
         ``check`` runs before each attempt, and raises if the reason for the write is gone.
         """

@@ -18,7 +18,9 @@ LEFT_S = 600.0
 
 
 class BackupLeftovers:
-    """Tidies up. ``acts`` says whether this node is in charge of a namespace; ``apply`` and ``delete`` are the writer's.
+    """Removes what claims and restores have left on the chain.
+
+    ``acts`` says whether this node is in charge of a namespace; ``apply`` and ``delete`` write to the chain.
 
     ``held`` returns the directories of deleted claims that can come back: they keep their records.
     """

@@ -1,6 +1,8 @@
 """The node finds a claim's directory and the Instances that use it from the chain and its own bindings, never from an order.
 
-A node reads a repository's list for another home node only if it has the claim's directory, or a replica with data of that
+A claim is *held* while a restore keeps programs from starting on it.
+
+A node lists a repository's backups for another home node only if it has the claim's directory, or a replica with data of that
 namespace.
 """
 
@@ -86,7 +88,7 @@ class LocalClaims:
         return self._projection.with_annex(envelope) if envelope is not None else None
 
     def is_here(self, claim: ClaimAddress, *, held: bool) -> bool:
-        """True if the chain has the claim on this node, and holds it for a restore or does not.
+        """True if the chain has the claim on this node, and ``held`` matches whether a restore holds it.
 
         A home node before 0.8.0 says both in the envelope of the StatefulSet that the directory was made for.
         """
@@ -124,7 +126,7 @@ class LocalClaims:
 
     @asynccontextmanager
     async def in_place(self, order: BackupOrder, *, own: bool) -> AsyncIterator[None]:
-        """Keeps a checked claim from moving to another disk. A guest's is restored on the guests' file system."""
+        """Keeps a checked claim from moving to another disk. A guest's claim is restored on the guests' file system."""
         if self._guests is None:
             yield
             return

@@ -15,7 +15,7 @@ RENEWAL_S = 15.0
 
 
 async def renew_rules(store: ObjectStore, clock: Clock, apply: Callable[[Admitted, Obj | None], Awaitable[Obj]]) -> None:
-    """Writes the missing records. ``apply`` is the writer's, which refuses a record that the chain has already."""
+    """Writes the missing records. ``apply`` writes to the chain, and refuses a record that is there already."""
 
     async def renew(owner: Obj) -> None:
         if (rules := rules_to_renew(owner, store, clock.now_s())) is not None:

@@ -1,4 +1,4 @@
-"""A home node orders a restore, and the acting one carries it out. Every step is on the chain, so another can take over.
+"""A home node orders a restore, and the acting home node carries it out. Every step is on the chain, so another can take over.
 
 1. The order is recorded, with the backups that it takes.
 2. The claims are held: no program starts on them. If their node is gone they lose their place, and placement finds another.
@@ -108,7 +108,7 @@ class Restores:
         await self._ledger.change(claim, mark_unwanted)
 
     def _open_order(self, claim: BackedClaim) -> RestoreOrder:
-        """Raises Conflict unless the claim has an order of its own that has no result yet."""
+        """Returns the claim's own restore order if that has no result yet. Raises Conflict otherwise."""
         order, hint = state_of(claim, self._store).restore, f"`veil get pvc {claim.name} -o yaml` shows the last restore"
         if order is not None and order.phase == "Restoring":
             return order
@@ -151,7 +151,7 @@ class Restores:
         return [dataclasses.replace(claim, stored=obj) for obj in stored if obj is not None]
 
     async def carry_out(self, claim: BackedClaim, report_step: Callable[[str], None]) -> None:
-        """Goes on with the claim's order until it is released. Raises what keeps a record from the chain."""
+        """Continues the claim's restore until programs may start again. Raises the error if a step cannot be recorded."""
         order = state_of(claim, self._store).restore
         if order is None or order.released or self._awaits_claims(claim):
             return
@@ -247,7 +247,7 @@ class Restores:
         )
 
     def _runs_there(self, claim: BackedClaim) -> bool:
-        """True until the lease on the lost node has ended: the claim would get that node as its place again."""
+        """True until the lease on the lost node has ended. Before that, a freed claim would be bound to that node again."""
         return any(same_place(claim.place, running_place(instance)) for instance in instances_using(claim.stored, self._store))
 
 

@@ -38,7 +38,7 @@ _Key = tuple[str, str]
 
 @dataclass(slots=True)
 class _FollowedJob:
-    """Is a job that this node follows, or has followed last for a claim."""
+    """Holds the progress of a claim's running backup or restore, or the outcome of its last one."""
 
     claim: BackedClaim
     task: asyncio.Task[None] = field(init=False)
@@ -95,7 +95,7 @@ class BackupSupervision:
         await self._context.tidy()
 
     async def close(self) -> None:
-        """Stops following. The acting home node goes on with a restore."""
+        """Stops following all jobs. The acting home node goes on with a restore."""
         tasks = [job.task for job in (*self._copying.values(), *self._restoring.values())]
         await cancel_and_wait(*tasks)
 
@@ -154,7 +154,10 @@ class BackupSupervision:
         return self.report(namespace, name) | {"items": _format_backups(backups), "notes": [backups.note] if backups.note else []}
 
     async def _list_backups(self, claim: BackedClaim) -> ClaimBackups:
-        """Asks the repository, through the claim's node or else from here. The record answers where that fails."""
+        """Lists the repository's backups, through the claim's node or else from here.
+
+        If that fails, returns the recorded ones.
+        """
         place = claim.place if self._errands.has_node(claim) else self._context.place
         make_backups = partial(ClaimBackups, name=claim.name, is_waiting=held_condition(claim.stored) is not None)
         try:
@@ -222,7 +225,10 @@ def _follow(claim: BackedClaim, work: Callable[[_FollowedJob], Coroutine[None, N
 
 
 def _with_success(state: BackupState, answer: BackupAnswer, at_s: int) -> BackupState:
-    """A backup that cannot be restored counts as a failure too: no user reads the notes of a scheduled backup."""
+    """Returns the state after a backup.
+
+    One that cannot be restored counts as a failure too: no user reads the notes of a scheduled backup.
+    """
     state = replace(state, copies=answer.copies, earlier=answer.earlier, copied_s=at_s)
     obstacle = answer.restore_obstacle
     return _with_failure(state, obstacle, at_s) if obstacle else replace(state, failing=False)

@@ -48,7 +48,7 @@ def access_of(secret: Obj, claim: BackedClaim) -> bytes:
 class ClaimWork:
     """Does the jobs. ``has_directories`` is false for a Kubernetes cluster, whose volumes the node cannot read.
 
-    Backups and restores need a slot. A hook runs in its own container, and so needs none.
+    Each backup and restore needs one of the node's ``at_once`` slots. A hook runs in its own container, and so needs none.
     """
 
     def __init__(
@@ -120,7 +120,7 @@ class ClaimWork:
         return was_replaced(self._claims.directory(claim), job)
 
     async def _copy(self, order: BackupOrder, claim: LocalClaim, report_step: ReportStep, *, own: bool) -> BackupAnswer | None:
-        """Returns None if the backup has given way to a restore."""
+        """Makes a backup, and returns the answer; None if it was stopped to make way for a restore."""
         report_step("copying")
         progress = partial(_report_bytes, report_step, "copying")
         copying = asyncio.create_task(
@@ -165,7 +165,7 @@ class ClaimWork:
 
 
 def _report_bytes(report_step: ReportStep, step: str, done_bytes: int, total_bytes: int) -> None:
-    """The steps are tenths, so that a log gets few lines."""
+    """Reports the progress in steps of a tenth, so that a log gets few lines."""
     is_whole = done_bytes >= total_bytes
     report_step("checking" if is_whole else f"{step}: {done_bytes * 10 // total_bytes * 10} % of {total_bytes / 2**20:.0f} MiB")
 

@@ -12,11 +12,17 @@ from veil.types import Clock
 log = logging.getLogger(__name__)
 
 ABSENT_AFTER_S = 10.0
-"""A shorter trouble or pause is a restart of the chain's service, or a busy moment."""
+"""How long a problem or a pause lasts before it is an absence.
+
+A shorter one is a restart of the chain's service, or a busy moment.
+"""
 
 
 class NodeAbsence:
-    """Watches a node while its cluster ``has_standby``. ``trouble`` says what hinders it, and ``returned`` ends an absence."""
+    """Watches a node while its cluster ``has_standby``.
+
+    ``trouble`` says what hinders the node, and ``returned`` is called when an absence has ended.
+    """
 
     def __init__(
         self, clock: Clock, *, has_standby: Callable[[], bool], trouble: Callable[[], str], returned: Callable[[], None]

@@ -1,4 +1,4 @@
-"""The node checks that its own facts still reach the disk: a write to the journal, and room for the next ones.
+"""The node checks that it can write to its journal, and that the disk has room for the next writes.
 
 A journal that takes no writes stops everything that has to be remembered before it is done (releases, reservations, starts),
 each with an error of its own; this says it in one place, before something fails if the disk is merely nearly full.

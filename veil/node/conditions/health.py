@@ -53,7 +53,7 @@ class Condition:
 class NodeHealth:
     """Writes the conditions of this node's object, whose name ``name`` gives (empty: none yet). :meth:`sync` is level-triggered.
 
-    ``facts`` are further fields of its status.
+    ``facts`` returns further fields of the Node's status.
     """
 
     def __init__(

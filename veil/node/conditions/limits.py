@@ -18,7 +18,10 @@ class LimitReadings:
         self.verdict = ConditionVerdict(True, "NotRead")
 
     def note(self, missing: Mapping[str, Sequence[str]]) -> None:
-        """``missing`` has the names of limits, by what they should limit. It has no figures: those are the tenants' secrets."""
+        """Records which limits the machine does not enforce.
+
+        ``missing`` has their names, by what they should limit. It has no figures: those are the tenants' secrets.
+        """
         lines = [f"{limited}: {', '.join(names)}" for limited, names in missing.items() if names]
         if len(lines) > NAMED_MAX:
             lines[NAMED_MAX:] = [f"and {len(lines) - NAMED_MAX} more"]

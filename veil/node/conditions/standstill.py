@@ -151,7 +151,7 @@ def _full_members(projection: Projection) -> list[NodeRow]:
 
 
 def _reaches_majority(projection: Projection, mesh: Mesh) -> bool:
-    """In a standby channel only its seat signs for an organisation."""
+    """True if this node reaches a majority of the organisations. In a standby channel only their seats sign, and count."""
     if has_standby_channel(projection.policy()):
         seats = organisation_seats(projection)
         return len({seat.peer for seat in seats} & _live_peers(mesh)) >= majority(seats)

@@ -12,18 +12,21 @@ from veil.wire.nodes import KeyEpoch
 from veil.wire.policy import DAY_S, ClusterPolicy
 
 WARN_PART = 0.8
-"""From here on it is time to rotate: a ceremony takes minutes, but people have to be found for it."""
+"""When this part of an epoch's decisions is used, it is time to rotate the keys.
+
+A ceremony takes minutes, but people have to be found for it.
+"""
 
 WARN_DAYS = 30
 PACE_DAYS = 7
-"""It is also time when what is left lasts less than WARN_DAYS at the pace of the last PACE_DAYS."""
+"""It is also time to rotate the keys when the remaining decisions last less than WARN_DAYS at the pace of the last PACE_DAYS."""
 
 PACE_KEPT_S = 600.0
-"""How old the pace may be. Counting it reads all rounds of the epoch."""
+"""How long the count of recent decisions is cached. Counting reads all rounds of the epoch."""
 
 
 def limit_by(rounds: Rounds, epoch: KeyEpoch, policy: ClusterPolicy, *, padded: bool) -> DecisionLimit:
-    """Returns the nearest limit by a member's journal."""
+    """Returns the limit on the epoch's decisions that is closest to being reached, by the counts in a member's journal."""
     number = Epoch(epoch.epoch)
     return nearest_limit(epoch, policy, padded=padded, used=rounds.count(number), most_of_one=rounds.most_decisions(number))
 
@@ -64,7 +67,10 @@ class DecryptionBudget:
         return ConditionVerdict(True, "Enough", f"{100 * limit.left // limit.allowed} % of the {allows} are left" * counts)
 
     def outlook(self) -> Obj | None:
-        """Returns the decisions that are left, and their days at the recent pace. Only a holder of a share counts them."""
+        """Returns the decisions that are left, and how many days they last at the recent pace.
+
+        Only a holder of a share counts them.
+        """
         if (parts := self._parts()) is None or parts.decryptor is None:
             return None
         limit = limit_by(self._rounds, parts.key_epoch, self._policy(), padded=parts.encryptor.pads_demands)

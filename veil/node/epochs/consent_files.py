@@ -1,8 +1,8 @@
 """A node's directory records the key epochs that its operator has agreed to, and those that the node has accepted.
 
 They are files and not rows of the journal: commands write them while the node runs, and a node that has to delete its journal
-still knows whom it trusts. Commands write `standing`, `membership` and NUMBER.consent. The node writes the rest, and under a
-standing consent NUMBER.consent too.
+still knows whom it trusts. A *standing consent* lets the node take part in key renewals without asking its operator. Commands
+write `standing`, `membership` and NUMBER.consent. The node writes the rest, and under a standing consent NUMBER.consent too.
 """
 
 import os

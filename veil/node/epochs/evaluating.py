@@ -1,8 +1,8 @@
 """A committee member keeps its evaluator running, or abstains where it cannot have one.
 
-A machine whose evaluator gives other bits than the epoch's known answer cannot take part in decisions: its partial would
-belong to another ciphertext. Such a member withholds, and stays candidate and coordinator. It tries again from time to time,
-because what was missing may have been memory; meanwhile its condition says why.
+A machine whose evaluator gives other bits than the epoch's known answer cannot take part in decisions: its partial decryption
+would belong to another ciphertext. Such a member *abstains*: it takes no part in decisions, and stays candidate and coordinator.
+It tries again from time to time, because what was missing may have been memory; meanwhile its condition says why.
 """
 
 import asyncio

@@ -12,8 +12,9 @@ The gate accepts an epoch for good when one of these holds:
 * The operator has consented, and the node trusts no committee yet: the first epoch of a cluster.
 * The operator has accepted it alone, or has set the node to accept every epoch.
 
-A node whose keys follow the members has neither the first way nor the third, because a founder alone is a majority. It begins
-with an active epoch to which enough present members of its committee consent. No consents make it use one organisation's key.
+In a founded cluster the keys can *follow the members*: the committee changes with the organisations. A node whose keys do so has
+neither the first way nor the third, because a founder alone is a majority. It begins with an active epoch to which enough present
+members of its committee consent. No consents make it use one organisation's key.
 """
 
 import asyncio
@@ -49,7 +50,7 @@ DEADLINE_S = 3.0
 OTHERS_ASKED = 3
 """How many nodes outside the committees are asked in one pass, in turn. They have the consents when the members have left."""
 EPOCHS_ASKED_MAX = 8
-"""About how many epochs one pass asks, in turn: an administrator can publish any number."""
+"""For how many epochs one pass asks for consents. They take turns, because an administrator can publish any number."""
 
 
 class EpochGate:
@@ -81,7 +82,7 @@ class EpochGate:
         """The consents to epochs that still lack some."""
         self._missing: dict[Digest, list[PeerId]] = {}
         self._unshared: set[Digest] = set()
-        """The epochs that were refused as one organisation's."""
+        """The epochs that were refused because one organisation may have their whole key."""
         self._passes = 0
         mesh.serve(EPOCH_CONSENTS, self._serve)
 

@@ -53,7 +53,7 @@ JOURNAL_LOST = ConditionVerdict(
 
 @dataclass(slots=True)
 class LoadedEpoch:
-    """Holds an epoch that is all here. ``member`` is set only where this node evaluates and decrypts."""
+    """Holds an epoch whose parts are all loaded. ``member`` is set only where this node evaluates and decrypts."""
 
     parts: EpochParts
     member: MemberEvaluator | None = None
@@ -85,7 +85,10 @@ class LoadedEpoch:
 
 
 class EpochLoader:
-    """Makes :class:`LoadedEpoch` of what the chain names. ``on_claim`` is called when the registry has to be told something."""
+    """Makes :class:`LoadedEpoch` of what the chain names.
+
+    ``on_claim`` is called when the node has a claim to a key share to publish.
+    """
 
     # Many arguments: the node's parts, and three of its settings.
     def __init__(
@@ -182,7 +185,10 @@ class EpochLoader:
             raise FheUnavailable(f"the key epoch's blob {digest.hex()[:16]} cannot be fetched: {error.message}") from error
 
     def _check_public_key(self, epoch: KeyEpoch) -> None:
-        """The operator's file has one key after another, so that it can hold those of a rotation."""
+        """Raises Untrusted if the operator has a file of public keys that lacks the epoch's, ConfigInvalid if it is unreadable.
+
+        The file has one key after another, so that it can hold those of a rotation.
+        """
         path = self._public_key_file
         if path is None:
             return
@@ -216,7 +222,7 @@ class EpochLoader:
         return open_share(epoch, key.name, sealed, identity=self._identity, sealing_keys=self._sealing_keys)
 
     def _store_share(self, epoch: Epoch, share: Secret) -> None:
-        """The share is on the disk before its one-time key leaves it, so a crash finds at least one of them."""
+        """Stores the share in the journal, and only then deletes its one-time key. So a crash leaves at least one."""
         if epoch not in self._journal.shares.epochs():
             self._journal.shares.put(epoch, share)
         try:

@@ -35,7 +35,8 @@ class RetiredEpochs:
     async def sync(self) -> None:
         """Removes what has been retired for KEPT_S. Raises StorageUnavailable.
 
-        While an epoch that counts is not on this disk, its keys may be among those of a retired one: then only shares go.
+        While the description of an unretired epoch is not on this disk, only shares are removed: its keys may be among those of a
+        retired one.
         """
         now_s, rows = self._clock.monotonic_s(), self._projection.epochs()
         retired = [row for row in rows if not row.active and now_s - self._since_s.setdefault(row.digest, now_s) >= KEPT_S]

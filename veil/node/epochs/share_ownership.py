@@ -40,11 +40,11 @@ class ShareClaims:
 
     @property
     def readable(self) -> bool:
-        """True if the registry's newest word about this node is known. Before that nothing may be published over it."""
+        """True once the node has read its newest entry in the registry. Until then it must not replace that entry."""
         return self._caught_up()
 
     def owner_of(self, epoch: Epoch) -> ShareOwner:
-        """Returns whose the share is, as the registry has it."""
+        """Returns which journal owns this node's share of ``epoch``, according to the registry."""
         if not self.readable:
             return ShareOwner.UNKNOWN
         journal_id = self._published_journals().get(epoch)
@@ -57,7 +57,7 @@ class ShareClaims:
         self._claimed.add(epoch)
 
     def wanted(self) -> tuple[tuple[int, bytes], ...]:
-        """Returns what the registry should say: all that it says of unretired epochs, and this journal's new claims."""
+        """Returns the journal id to publish for each unretired epoch: the registry's, or else this journal's claim."""
         living = {row.epoch for row in self._projection.epochs() if row.active}
         claims = dict.fromkeys(self._claimed, self._journal_id) | self._published_journals()
         kept = sorted((epoch, journal) for epoch, journal in claims.items() if epoch in living)

@@ -26,7 +26,7 @@ from veil.objects.assemble import API_VERSION
 from veil.types import Address, Clock, Obj, PeerId
 
 MINED = "mined"
-"""What :class:`veil.chain.client.RegistryChain` says of a transaction that went well; else it is an error's name."""
+""":class:`veil.chain.client.RegistryChain` reports this for a successful transaction, and an error's name for any other."""
 
 
 class ChainEventText(NamedTuple):

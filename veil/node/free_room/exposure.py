@@ -1,6 +1,7 @@
 """Estimates what each other organisation can know of this node's free memory, from the rounds that the node has answered.
 
-The node cannot see what a party made of a round. So it assumes the worst party of the leakage meter, and an unchanged load.
+The node cannot see what a party made of a round. So it assumes an unchanged load, and the party that learns most in the leakage
+meter, ``bench.leakage``.
 """
 
 import logging
@@ -36,17 +37,17 @@ SAVE_S = 60
 """How often counts go to the journal and the Node. A round never waits for the disk, and a stop loses this much."""
 
 _ANSWERED, _UNRESERVED = "rounds-answered-", "rounds-unreserved-"
-"""With an organisation, these name its counters: of all rounds, and of those that saw all free room."""
+"""These prefixes name an organisation's two counters: of all rounds, and of those that were answered without the reserve."""
 
 
 def known_bits(rounds: int, percent: int) -> float:
-    """Returns the meter's figure for the next higher number of rounds and the next smaller reserve that it has."""
+    """Returns the bits from KNOWN_BITS, for the next higher number of rounds and the next smaller reserve that were measured."""
     curve = KNOWN_BITS[max(measured_percent for measured_percent in KNOWN_BITS if measured_percent <= percent)]
     return curve[sum(measured_rounds < rounds for measured_rounds in ROUNDS)] if rounds else 0.0
 
 
 class Exposure:
-    """Keeps the counts. ``strangers`` returns the other organisations that own a workload."""
+    """Counts the answered rounds of each organisation. ``strangers`` returns the other organisations that own a workload."""
 
     def __init__(
         self,

@@ -59,7 +59,10 @@ class EventsOfSources:
         self._store = store
 
     async def fetch(self, namespace: str, peer: PeerId) -> None:
-        """Keeps what ``peer`` has noted. Nothing depends on it: what fails is fetched with the next change."""
+        """Fetches and stores the Events of ``peer``.
+
+        Nothing depends on them, so after a failure they come with the next change.
+        """
         question = encode(SourcesQuestion(namespace=namespace_id(namespace)))
         try:
             answer = decode(await self._mesh.request(peer, SOURCE_EVENTS, question, deadline_s=ASK_DEADLINE_S), SourceEvents)

@@ -24,7 +24,7 @@ PREVIEW_MAX_S = 120.0
 """Limits a preview whatever the source's own timeout is: others wait for the slot, and the client has gone by then."""
 
 CLOSE_MAX_S = 30.0
-"""How much longer a preview may hold its place, to close its connections."""
+"""How much longer a preview may hold its slot, to close its connections."""
 
 
 class Previews:

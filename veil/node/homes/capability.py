@@ -1,4 +1,4 @@
-"""Adds further home nodes and the committee's standby names to the node."""
+"""Adds further home nodes, and the *standby names*: service names that the committee serves while all home nodes are off."""
 
 from collections.abc import Mapping
 from functools import partial
@@ -25,7 +25,7 @@ LISTEN_MAX_S = 120.0
 
 
 class StartListening:
-    """Keeps a home node that has just started from naming replicas until all holders could report.
+    """Keeps a home node that has just started from listing replicas for other nodes until all holders could report.
 
     The holders may have changed while it was off. They report every ``renew_s``.
     """
@@ -44,7 +44,7 @@ class StartListening:
 
 
 class HomesCapability(Capability):
-    """Plays the three roles: home node, committee member and holder."""
+    """Keeps a namespace's service names available: as its home node, as a committee member, and as a holder of its replicas."""
 
     def __init__(self, node: CoreParts) -> None:
         base, state, placement, directory = node.base, node.state, node.work.placement, node.base.settings.directory

@@ -20,7 +20,10 @@ class ShareHolders(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class CommitteeLink:
-    """Reaches the present ``committee``, which is None while none can stand in. ``own`` has this node's handlers."""
+    """Sends requests to committee members.
+
+    ``committee`` returns None while no committee can answer in place of home nodes. ``own`` has this node's handlers.
+    """
 
     mesh: Mesh
     committee: Callable[[], ShareHolders | None]

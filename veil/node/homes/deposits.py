@@ -1,7 +1,8 @@
-"""The acting home node leaves its namespaces' names with the committee, for the time when it is off.
+"""The acting home node leaves its namespaces' service names with the committee, for the time when it is off.
 
-The names and NetworkPolicies are in a box, and each member gets one share of its key. So fewer members than decrypt a demand
-read nothing. The box names no replicas, and so changes only with the owner's objects.
+The names and NetworkPolicies are encrypted into a *box*. Each member gets a *deposit*: the box, and one share of its key. So
+reading them takes as many members as decrypting a demand does. The box names no replicas, and so changes only with the owner's
+objects.
 """
 
 import asyncio

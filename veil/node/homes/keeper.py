@@ -1,6 +1,7 @@
 """A committee member keeps the deposits of home nodes, and answers a namespace's holders while it sees no home node alive.
 
-It gives a holder its share of the names' key, and says which other holders have reported. Its own gate decides who is a holder.
+A *deposit* has the namespace's encrypted service names, and this member's share of their key (:mod:`veil.node.homes.deposits`).
+The member gives it to a holder, and says which other holders have reported. Its own gate decides which nodes are holders.
 """
 
 import asyncio
@@ -38,7 +39,7 @@ class _Reports:
 
 
 class NamesKeeper:
-    """Serves home nodes and holders. ``admit`` is the node's gate."""
+    """Serves home nodes and holders. ``admit`` checks that a node holds the replica that it reports."""
 
     def __init__(
         self,
@@ -67,7 +68,7 @@ class NamesKeeper:
                 path.unlink()
 
     def _path(self, namespace: NamespaceId) -> Path:
-        """Returns the file for the namespace's present life: the next owner of its name gets nothing."""
+        """Returns the file of the namespace's deposit. A later namespace of the same name has another file, and gets nothing."""
         return self._folder / (namespace + self._projection.life(namespace).name).hex()
 
     async def _store_deposit(self, sender: PeerId, payload: bytes) -> bytes:

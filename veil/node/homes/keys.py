@@ -23,7 +23,10 @@ FOLDER = "home-keys"
 
 
 class HomeKeys:
-    """Completes the keys of ``contents``. ``fetch`` returns those that a namespace's other home nodes have, by part."""
+    """Gives ``contents`` the keys to sealed parts that it lacks.
+
+    ``fetch`` returns the keys that a namespace's other home nodes have, by the digest of each part.
+    """
 
     def __init__(
         self,

@@ -35,7 +35,7 @@ def lock_box(content: bytes, committee: ShareHolders) -> Iterator[tuple[PeerId, 
 
 
 def open_box(deposits: Collection[NamesDeposit | KeysDeposit], threshold: int, form: type[M]) -> tuple[bytes, M] | None:
-    """Returns a box that ``threshold`` members have, and its content."""
+    """Opens a box with the key shares of ``threshold`` deposits, and returns it with its content; None if none opens."""
     for box in {deposit.box for deposit in deposits}:
         for chosen in combinations([deposit for deposit in deposits if deposit.box == box], threshold):
             with suppress(VeilError, CryptoError):  # a false share: other members may have true ones

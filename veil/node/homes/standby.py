@@ -27,7 +27,10 @@ async def ask_committee(
     namespace: NamespaceId,
     before: CommitteeView | None,
 ) -> CommitteeView | None:
-    """Returns what the committee says of a namespace; None if too few members answer. ``records`` returns this node's own."""
+    """Returns what the committee says of a namespace; None if too few members answer.
+
+    ``records`` returns the status records of this node's replicas, which prove that it is a holder.
+    """
     if (committee := link.committee()) is None:
         return None
     digest, names = (before.digest, before.names) if before else (b"", None)

@@ -1,4 +1,4 @@
-"""Adds the way of a namespace's loaded images to the node."""
+"""Lets the node serve and fetch the images that were loaded at a namespace's home node."""
 
 import asyncio
 from collections.abc import Mapping
@@ -17,7 +17,7 @@ from veil.wire.objects import namespace_id
 
 
 class ImagesCapability(Capability):
-    """Plays both roles: a home node gives pieces, and a holder's runtime fetches them."""
+    """Serves pieces of loaded images as a home node, and lets the runtime fetch them as a replica's holder."""
 
     def __init__(self, node: CoreParts) -> None:
         self._state, self._base = node.state, node.base

@@ -33,7 +33,7 @@ class _NoAnswer(Exception):
 
 
 class HomeSource:
-    """Implements :class:`veil.runtime.images.oci.ImageSource` for a ``reference`` with a scope."""
+    """Implements :class:`veil.runtime.images.oci.ImageSource` for an image that comes from its namespace's home nodes."""
 
     def __init__(self, mesh: Mesh, homes: Sequence[PeerId], reference: ImageReference, clock: Clock) -> None:
         self._mesh = mesh

@@ -36,7 +36,7 @@ class LocalNode:
 
 
 NOWHERE = LocalNode()
-"""A node that has no claim."""
+"""Stands for a node that has no claim."""
 
 
 @dataclass(slots=True)
@@ -148,7 +148,10 @@ def replicas_waiting_for_claims(
 
 
 def _holder(rivals: Collection[ReplicaKey], continuing: Collection[ReplicaKey], node: LocalNode) -> ReplicaKey | None:
-    """Returns the rival that has the claim, or gets it. After a restart, none gets it until each has a status."""
+    """Returns which of the competing replicas has the claim, or gets it.
+
+    After a restart, none gets it until each has a status.
+    """
     statuses = {key: node.status_of(key) for key in sorted(rivals)}
     running = [
         key for key, status in statuses.items() if key not in continuing or (status is not None and status.phase == "Running")

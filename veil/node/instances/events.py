@@ -11,7 +11,7 @@ from veil.types import Clock, Obj, metadata_of, rfc3339
 from veil.wire.peers.containers import OOM_KILLED
 
 PER_INSTANCE_MAX = 16
-"""The oldest event goes first. One that repeats counts up and takes no further place."""
+"""How many events one Instance keeps. The oldest goes first. One that repeats raises its count instead."""
 
 TOTAL_MAX = 4096
 TTL_S = 3600.0

@@ -1,5 +1,7 @@
 """Lists the holders that the gate has admitted, for all parts of a home node that give something to a replica's node.
 
+The *gate* checks a node's proof that it holds a replica (:mod:`veil.placement.gate.holders`).
+
 An Instance's status also names a node, but only for people: it outlasts a restart, and a viewer copies it from a home node.
 """
 
@@ -120,7 +122,10 @@ class Holders:
         return self._by_workload.get(workload, {}) | in_slots
 
     def still_wanted(self, workload: ObjectId, generation: int, replicas: int) -> Places:
-        """Returns the places without those that scaling or a finished rollout has ended: a former holder can claim these."""
+        """Returns :meth:`places_of` without the replicas that scaling or a finished rollout has ended.
+
+        A former holder can still claim those.
+        """
         places = self.places_of(workload)
         numbers = counted(replicas, (key.replica for key in places if key.generation == generation))
         present = {key: place for key, place in places.items() if key.generation == generation and key.replica in numbers}

@@ -1,4 +1,4 @@
-"""Reads from an Instance's object which replica it is and where it is shown to run. That permits nothing."""
+"""Reads from an Instance's object which replica it is and where it is shown to run. That gives the node no rights."""
 
 from veil.errors import NotFound
 from veil.identity import parse_peer_id

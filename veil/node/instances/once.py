@@ -1,7 +1,8 @@
 """Decides what a home node shows of a Pod with ``once``. Pure.
 
-Programs copy that status into Kubernetes, where a Pod never goes back and its end is final. A coordinator gives a node up after
-one lease, when the containers may still run. So its report only raises a doubt, and the home node waits for the fencing time.
+Such a Pod starts at most once. Programs copy its status into Kubernetes, where a Pod never goes back and its end is final. A
+coordinator gives a node up after one lease, when the containers may still run. So its report only raises a doubt, and the home
+node waits for the *fencing time*, after which a node that is cut off has stopped the containers itself.
 """
 
 from veil.agent.plan.spec import GRACE_DEFAULT_S

@@ -15,7 +15,7 @@ from veil.wire.peers.status import StatusDetails
 
 
 class PresentReplicas:
-    """Implements SessionSource and UseMeter (:mod:`veil.agent.ports`) for the replicas of each namespace's present life."""
+    """Implements SessionSource and UseMeter (:mod:`veil.agent.ports`) without the replicas of a name's earlier namespaces."""
 
     def __init__(self, agent: InstanceRunner, meter: UseMeter, is_outlived: Callable[[ObjectId], bool]) -> None:
         self._agent = agent

@@ -174,7 +174,7 @@ def desired_instances(
 
 
 def _stop_s(steering: Steering) -> int | None:
-    """A Pod whose end is recorded may have a successor already, so it gets no time."""
+    """Returns the grace period of a Pod with ``once``. It is 0 if the Pod's end is recorded: a successor may run already."""
     return 0 if steering.ended else steering.grace
 
 

@@ -3,8 +3,8 @@
 On the coordinator an Instance object exists because the controllers made it; on a home node it appears with the first report.
 Both show the same status. The workload's status is computed here from its Instances, by one pure function.
 
-A stand-in also hears of replicas that it does not show. A home node knows only what it hears, so it stops showing a replica as
-running after a whole lease without a report.
+A coordinator's deputy also hears of replicas that it does not show. A home node knows only what it hears, so it stops showing a
+replica as running after a whole lease without a report.
 """
 
 import logging
@@ -61,7 +61,7 @@ SHOWS_S = 5.0
 """How often the node asks for every workload whether it shows its Instances: no event reports a change of that."""
 
 EARLY_MAX = 4096
-"""How many reasons are kept whose workloads have not arrived here. The oldest goes first."""
+"""How many statuses of unplaced replicas are kept while this node has not read their workloads. The oldest goes first."""
 
 LastReport = tuple[InstanceStatus, AnyBound | None]
 
@@ -124,7 +124,7 @@ class InstanceReports:
     def report(
         self, workload_id: ObjectId, generation: Generation, replica: int, status: InstanceStatus, bound: AnyBound | None = None
     ) -> None:
-        """Shows a status that makes no node a holder: a coordinator's, or with ``bound`` a home node's copy for a viewer."""
+        """Shows a status without recording a holder. It is a coordinator's, or with ``bound`` a home node's copy for a viewer."""
         self._report(ReplicaKey(workload_id, generation, replica), status, bound, None)
 
     def report_held(self, holder: Holder, status: InstanceStatus, details: StatusDetails | None = None) -> None:
@@ -207,7 +207,7 @@ class InstanceReports:
                 self._show(instance, workload_id, status, bound)
 
     def complete(self, key: ReplicaKey, asked: InstanceStatus, containers: Iterable[ContainerReport]) -> None:
-        """Shows an incomplete status with the containers that its node reported after it, unless a newer one has come."""
+        """Shows the status ``asked`` with the containers that its node has since reported, unless a newer one has come."""
         status, bound = self._last_reports.get(key.object_id, {}).get(key[1:], (None, None))
         if status == asked and (instance := self._find(*key)) is not None:
             self._show(instance, key.object_id, asked, bound, list(map(container_status, containers)))
@@ -245,7 +245,7 @@ class InstanceReports:
         return envelope is not None and find_stored(self._store, envelope) is not None
 
     def _show_early(self) -> None:
-        """Shows the early reasons whose workloads have arrived, and forgets those that are older than a lease."""
+        """Shows the statuses that came before their workloads, once these are here. Forgets those that are older than a lease."""
         oldest_s = self._clock.monotonic_s() - self._lease_s
         for key, (status, heard_s) in list(self._early_reports.items()):
             if heard_s < oldest_s:
@@ -322,7 +322,7 @@ class InstanceReports:
         }
 
     def failing_replicas(self) -> dict[ReplicaKey, tuple[PeerId, InstanceStatus]]:
-        """Returns the replicas without details that do not run as they should, and their nodes."""
+        """Returns the failing replicas whose status came without StatusDetails, and their nodes."""
         return self._placed_without_details(
             lambda status: bool(status.reason) and not status.ready and status.reason not in USUAL
         )
@@ -339,7 +339,7 @@ class InstanceReports:
             self.events.note(instance, reason, words, instance.get("status", {}).get("node", ""), usual=False)
 
     def started_replicas(self) -> dict[ReplicaKey, tuple[PeerId, InstanceStatus]]:
-        """Returns the replicas without details of which a container has started, and their nodes."""
+        """Returns the started replicas whose status came without StatusDetails, and their nodes."""
         return self._placed_without_details(lambda status: status.has_begun)
 
     def _placed_without_details(
@@ -438,12 +438,15 @@ class InstanceReports:
         self._show(instance, workload_id, lost, None)
 
     def _is_stranded(self, workload_id: ObjectId, instance: Obj) -> bool:
-        """True if its node has ended it unasked, and no round places it again. The controller leaves what is Terminating."""
+        """True if the Instance's node has ended it unasked, and no round places it again.
+
+        The controller does not remove an Instance that is Terminating.
+        """
         is_ending = instance.get("status", {}).get("phase") == TERMINATING and "deletionTimestamp" not in instance["metadata"]
         return is_ending and not self._is_asked_for(workload_id, instance["spec"])
 
     def _is_final(self, workload_id: ObjectId, instance: Obj) -> bool:
-        """True for an end that no other run can follow."""
+        """True if the Instance has ended and its workload has ``once``, so that no other run can follow."""
         envelope = self._workload_envelope(workload_id) if observed_of(instance).has_ended else None
         return envelope is not None and envelope.steering.once
 
@@ -504,7 +507,7 @@ class InstanceReports:
             self._due.add(_full_name(obj))
 
     def check_shown(self) -> bool:
-        """Makes the workloads due whose kind of status has changed. Returns True if there are any."""
+        """Marks for a refresh the workloads whose status changes between shown, withheld and departed. True if there are any."""
         outdated = [key for key, inputs in self._status_inputs.items() if inputs[0] != self._status_kind(self._id_of(key))]
         self._due.update(outdated)
         return bool(outdated)

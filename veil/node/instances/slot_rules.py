@@ -46,7 +46,7 @@ def unmet_need(slot: Obj, task: Obj) -> str:
 
 
 def binding_of(order: TaskOrder, namespace: str) -> Binding:
-    """Returns an order in the form in which a node has the replicas that it has won."""
+    """Returns a task's order as a Binding, the form in which a node keeps the replicas that it has won."""
     return Binding(
         object_id=object_id(namespace, order.workload),
         generation=Generation(order.generation),
@@ -67,7 +67,7 @@ def without_secrets(order: TaskOrder) -> TaskOrder:
 
 
 class SlotTask:
-    """Holds an order that its slot allows. Only its sender has validated it.
+    """Holds a home node's order to run a task, checked against the task's slot. Only its sender has validated the rest.
 
     Raises WireInvalid, KeyError, TypeError, ValueError or AttributeError for any other order.
     """

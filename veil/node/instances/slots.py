@@ -1,6 +1,6 @@
 """Stands between placement and the agent: placement sees slots and no task, and the agent sees tasks and no slot.
 
-The journal has a task before the agent does, and has its end before the agent forgets it. So it starts at most once.
+The journal records a task before the agent gets it, and its end before the agent forgets it. So a task starts at most once.
 """
 
 import asyncio
@@ -76,7 +76,7 @@ class _PresentTask:
 
 
 class Slots:
-    """Holds this node's slots, and runs tasks in them. Its maker passes the agent's two callbacks on to it."""
+    """Holds this node's slots, and runs tasks in them. The agent has to call :meth:`status_changed` and :meth:`gone`."""
 
     def __init__(self, node: SlotNode, agent: Agent) -> None:
         self.node = node
@@ -297,7 +297,10 @@ class Slots:
         return replace(desired, starts=desired.starts and present.is_confirmed, stop_s=present.stop_s)
 
     def _record_ends(self) -> None:
-        """On a full disk the agent keeps a finished task, and with it the knowledge that it has run."""
+        """Writes the ends of tasks to the journal.
+
+        On a full disk the agent keeps a finished task, and with it the knowledge that it has run.
+        """
         ended = {}
         for key, end in self._ends.items():
             order = without_secrets(self.records[key].order)
@@ -313,7 +316,10 @@ class Slots:
             self._remember(record)
 
     def _report_slots(self, used: Collection[ReplicaKey]) -> None:
-        """A slot keeps its room until its last task is gone. Its status says nothing of tasks."""
+        """Reports each slot's status to placement.
+
+        A slot keeps its room until its last task is gone. Its status says nothing of tasks.
+        """
         now_s, before = self.node.clock.now_s(), self._slot_statuses
         self._slot_statuses = dict.fromkeys(used, terminating(None, now_s))
         self._slot_statuses |= {

@@ -1,4 +1,4 @@
-"""Keeps the newer ConfigMaps and Secrets of this node's replicas, and puts them in the place of the sealed ones.
+"""Keeps the newer ConfigMaps and Secrets of this node's replicas, and uses them instead of those sealed into the template.
 
 The chain says which object has changed, so no other node can hide a change or bring an old value back. Until the new value is
 here, the replica's containers run on and none starts. That wait is bounded: work must go on while no node can give the value.
@@ -152,7 +152,7 @@ class UpdatedObjects:
                 path.unlink(missing_ok=True)
 
     def _file_name(self, kind: int, config_id: ObjectId) -> str:
-        """Returns the name of an object's file. It includes the namespace's life, so that a later owner has other files."""
+        """Returns the name of an object's file. A later namespace of the same name has other files."""
         return f"{kind}-{(config_id + self._projection.life(config_id).name).hex()}"
 
     def _read(self, name: str) -> _Update | None:

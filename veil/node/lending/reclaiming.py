@@ -34,7 +34,7 @@ START_S = 60.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LendingNode:
-    """Holds what reclaiming uses of its node."""
+    """Holds the parts of the node that :class:`Reclaiming` uses."""
 
     guests: Guests
     placement: PlacementService
@@ -76,7 +76,10 @@ class Reclaiming:
         self._used_bytes = used_bytes
 
     async def sync(self) -> None:
-        """Without the chain the node cannot tell whose a replica is, and only keeps the deadlines that it has given."""
+        """Gives notices, and moves or ends the guests that have one.
+
+        Without the chain the node cannot tell which organisation owns a replica, and only keeps the deadlines that it has given.
+        """
         bindings, has_read_chain = self._guest_bindings(), self._local.has_read_chain()
         is_known = all(binding.state != "bound" or self._placement.status_of(binding.key) for binding in bindings)
         if has_read_chain and is_known:

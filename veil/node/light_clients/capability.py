@@ -42,5 +42,5 @@ class LightClientsCapability(Capability):
 
 
 async def _refuse(sender: PeerId, payload: bytes) -> bytes:
-    """No member can spend the calls that this node's operator buys from a provider."""
+    """Refuses the request, so that no member can spend the calls that this node's operator buys from a provider."""
     raise Forbidden("this node has no copy of the members' chain")

@@ -1,7 +1,7 @@
 """Asks for the turns of the replicas that are to leave this node, again and again: a refusal takes a turn back.
 
-A namespace with budgets waits for a home node, unless a deadline would end its replicas all at once. Otherwise a node that gives
-no verdict only delays the drain, which then takes its own turns.
+A *turn* is a replica's permission to leave now. A namespace with PodDisruptionBudgets waits for a home node, unless a deadline
+would end its replicas all at once. Otherwise a node that gives no verdict only delays the drain, which then takes its own turns.
 """
 
 import asyncio
@@ -28,7 +28,7 @@ UNJUDGED_MAX_S = 60.0
 
 
 class TurnRequests:
-    """Brings verdicts to the node's drain. ``own`` answers where this node decides."""
+    """Asks for turns, and passes the answers to the node's drain. ``own`` answers where this node gives the turns itself."""
 
     def __init__(self, node: CoreParts, own: Handler) -> None:
         self._state, self._draining, self._local, self._own = node.state, node.work.draining, node.work.placement.local, own

@@ -1,4 +1,4 @@
-"""Adds the turns of drains, and PodDisruptionBudgets, to the node."""
+"""Adds PodDisruptionBudgets to the node, and the *turns* by which replicas get permission to leave a draining node."""
 
 from collections.abc import Mapping
 
@@ -14,7 +14,7 @@ ASK_S, STATUS_S, STATUS_REST_S = 1.0, 15.0, 1.0
 
 
 class MovesCapability(Capability):
-    """Plays both roles: the node that drains, and the node that gives turns."""
+    """Asks for turns while this node drains, and gives turns to other draining nodes."""
 
     def __init__(self, node: CoreParts) -> None:
         self._judge = TurnJudge(node)

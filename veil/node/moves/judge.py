@@ -1,4 +1,4 @@
-"""Gives turns to the holders that ask, and keeps the status of PodDisruptionBudgets.
+"""Gives replicas their *turns*, the permissions to leave a draining node, and keeps the status of PodDisruptionBudgets.
 
 The acting home node decides, because only home nodes read budgets and labels, and a lie would harm their own workloads. Without
 one, the coordinator applies the strategy alone. A replica counts as leaving once it has a turn, and also while its holder says
@@ -83,7 +83,10 @@ class TurnJudge:
     def _verdict(
         self, workload: Obj, key: ReplicaKey, pods: dict[ReplicaKey, CountedPod], budgets: list[Obj] | None
     ) -> MoveVerdict:
-        """The strategy binds only servers that get a successor: one that waits with its data would hold up the rest for good."""
+        """Returns whether the replica may leave now, by the budgets and by its workload's strategy.
+
+        The strategy binds only servers that get a successor: one that waits with its data would hold up the rest for good.
+        """
         if budgets is None:
             return "BudgetUnknown"
         if not all(budget_spares(spec, pods[key], pods.values()) for spec in budgets):
@@ -93,7 +96,7 @@ class TurnJudge:
         return "Granted" if is_exempt or strategy_spares(desired, pods[key], pods.values()) else "ReplicasUnavailable"
 
     def _budgets(self, namespace: str) -> list[Obj] | None:
-        """Returns the specs; None while the chain has a budget that this node cannot read."""
+        """Returns the specs of the namespace's budgets; None while the chain has a budget that this node cannot read."""
         budgets = list(filter(_is_valid, self._store.list(KIND, namespace)))
         read = {object_of(budget): budget["metadata"]["generation"] for budget in budgets if not is_unshared(budget)}
         is_complete = anchored_budgets(self._state.projection, namespace_id(namespace)).items() <= read.items()

@@ -27,7 +27,7 @@ CHAIN_WAIT_S = 10.0
 """After this time the report says that the chain does not answer."""
 
 CHAIN_SILENT = "this node's operator: the chain does not answer (`veil status` on the node's machine says why)"
-"""It leaves the error out, which can name an endpoint with its key."""
+"""This text leaves the error out, which can name an endpoint with its key."""
 
 
 class ClusterOverview:
@@ -105,7 +105,7 @@ class ClusterOverview:
             report["next"].remove(parts.invitation_step(report, invitation))
 
     def _rights(self, namespace: Obj) -> Obj:
-        """Returns the accounts by the registry, which also has the rights that no manifest gave."""
+        """Returns the namespace's editors and viewers from the registry, which also has the rights that no manifest gave."""
         owner = namespace.get("status", {}).get("owner", "")
         given = self._projection.rights_given(namespace_id(namespace["metadata"]["name"]), owner)
         named = {"editors": Right.WRITE, "viewers": Right.VIEW}

@@ -1,4 +1,7 @@
-"""These parts watch over the others. Their table has one line for each condition of a node (docs/reference/conditions.md)."""
+"""These parts check the health of the node's other parts.
+
+Their table has one line for each condition of a node (docs/reference/conditions.md).
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass

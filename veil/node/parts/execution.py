@@ -81,7 +81,7 @@ def make_execution(base: Foundation, state: ClusterState, keys: KeyEpochs, circl
 
 
 def _signed_images(base: Foundation, state: ClusterState) -> SignedImages:
-    """Raises ConfigInvalid for a signer of the settings that cannot be read."""
+    """Makes the check of image signatures. Raises ConfigInvalid for a signer of the settings that cannot be read."""
     settings = base.settings
     verifier = SignatureVerifier(settings.directory / "verified-images", registries_of(settings), base.clock)
     return SignedImages(state.projection, state.mesh, base.clock, verifier, own=tuple(map(read_signer, settings.image_signers)))

@@ -45,7 +45,7 @@ class Foundation:
     endpoint: Endpoint
     faults: Faults
     small: ChainSources | None = None
-    """A small member has this, with the seats through which it reads the members' chain."""
+    """Only a small member has this. It names the seats through which that member reads the members' chain."""
 
 
 def make_foundation(settings: NodeSettings) -> Foundation:

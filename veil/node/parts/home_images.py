@@ -14,7 +14,10 @@ from veil.wire.objects import namespace_id
 
 
 def home_images(directory: Path, viewpoint: Viewpoint, namespace: str, template: Obj) -> dict[str, str]:
-    """Returns their digests, each followed by FROM_HOME, by the template's names. Raises Forbidden, ImageUnavailable."""
+    """Returns the digests of the template's loaded images, each followed by FROM_HOME, by image name.
+
+    Raises Forbidden, ImageUnavailable.
+    """
     names = [container["image"] for container in (*template["containers"], *template.get("initContainers", ()))]
     digests: dict[str, str] = {}
     for image in NamespaceImages(directory, namespace).all():

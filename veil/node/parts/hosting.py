@@ -49,11 +49,11 @@ class Hosting(Protocol):
 
     @property
     def services(self) -> CarrierSupervisor | None:
-        """None where Instances have no network of this node's."""
+        """Supervises the process that carries connections to Instances; None where the node does not manage their networks."""
         ...
 
     def lent(self) -> LentShare | None:
-        """Returns the share as it is now; None if the node lends whatever is free."""
+        """Returns the present state of the share that the node lends; None if the node lends whatever is free."""
         ...
 
     def accepts(self, workload: ObjectId) -> bool:

@@ -149,7 +149,7 @@ class MachineHosting:
         )
 
     def _disk_taken_bytes(self) -> int:
-        """Returns what is in use of the host's disk, beside promises and the share, which placement takes off by itself."""
+        """Returns the used bytes of the host's disk, apart from requests and the share, which placement subtracts itself."""
         share = self._base.lending.share
         lent_bytes = min(share.disk_bytes, self.agent.guest_disk_use.file_bytes) if share else 0
         return disk_in_use_bytes(self._base.settings.directory) - self.agent.disk_within_requests_bytes - lent_bytes
@@ -171,7 +171,7 @@ class MachineHosting:
 
     @cached_property
     def _size(self) -> Figures:
-        """The settings or the machine may have shrunk since the operator chose the share."""
+        """The node's size, which caps its share: the settings or the machine may have shrunk since the share was chosen."""
         return self.capacity.total()
 
     def lent(self) -> LentShare | None:

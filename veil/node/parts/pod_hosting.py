@@ -79,7 +79,7 @@ class PodHosting:
         self._tasks = TaskSet()
 
     def lent(self) -> None:
-        """Placeholders give way to the cluster's own pods, so the room of a Kubernetes member is never fixed."""
+        """Returns no share: the pods that hold a Kubernetes member's room give way to the cluster's own, so it is never fixed."""
 
     def accepts(self, workload: ObjectId) -> bool:
         return self._trial.is_isolating or self._state.viewpoint.owns(workload)
@@ -92,11 +92,15 @@ class PodHosting:
         return gives_gpus(resources.gpu, self._settings.kubernetes)
 
     def refuses(self, workload: ObjectId, needs: MachineNeeds) -> SiteRefusal | None:
-        """A cluster has no datasets: its node has no firewall of its own."""
+        """Refuses every workload that needs a dataset, because a Kubernetes member has no firewall of its own."""
         return SiteRefusal(SiteRule.DATASET_UNAVAILABLE, dataset=0) if needs.datasets else None
 
     def given_up(self) -> frozenset[ReplicaKey]:
-        """Strangers' Instances stay while a trial is open, as after each start, and go when one has failed."""
+        """Returns the Instances that another node may take.
+
+        Other organisations' Instances are among them once the test of the cluster's network isolation has failed. They stay while
+        that test is open, as after each start.
+        """
         if self._trial.verdict not in (NOT_ENFORCED, PUBLIC_ADDRESSES) or not self._state.follower.caught_up:
             return self.agent.given_up
         return self.agent.given_up.union(key for key in self.agent.statuses() if not self.accepts(key.object_id))
@@ -130,6 +134,9 @@ class PodHosting:
         await self._tasks.close()
 
     async def _beat(self) -> None:
-        """A node that keeps restarting before it has read the chain ends no replica, so its guard has to."""
+        """Renews the heartbeat, but only once the node has read the chain.
+
+        A node that keeps restarting before that ends no replica, so the guard that watches the heartbeat has to.
+        """
         if self._state.follower.caught_up:
             await self._heartbeat.sync()

@@ -134,7 +134,10 @@ def make_channel(base: Foundation, state: ClusterState, path: Path, address: Add
 
 def _writer(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execution, channel: ChannelSwitch) -> ChainWriter:
     async def builds_of(namespace: str, template: Obj, contents: Objects, confidential: bool) -> dict[str, str]:
-        """A GitSource of another operator's namespace has this node ask registries, too (:mod:`veil.agent.plan.builds`)."""
+        """Returns the digests of the template's images, by name.
+
+        A GitSource of another operator's namespace has this node ask registries, too (:mod:`veil.agent.plan.builds`).
+        """
         own = state.viewpoint.owns(object_id(namespace, ""))
         loaded = home_images(base.settings.directory, state.viewpoint, namespace, template)
         needs_login = confidential and not seals_by_default(state.projection.policy())

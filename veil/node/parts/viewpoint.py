@@ -59,7 +59,7 @@ class Viewpoint:
     def shows(self, workload: ObjectId) -> bool:
         """True if this node shows the workload's replicas.
 
-        A stand-in hears of them too, but does not show them: it would keep dropping and recreating their Instances.
+        A coordinator's deputy hears of them too, but does not show them: it would keep dropping and recreating their Instances.
         """
         return self.circles.coordinates(workload) or self.may_show(workload)
 

@@ -75,7 +75,7 @@ class Auditing:
         self._transcripts = transcripts
         self._bindings = bindings
         self._evaluating = asyncio.Lock()
-        """One at a time: audits must not fill the evaluator's queue."""
+        """Audits evaluate one at a time, so that they cannot fill the evaluator's queue."""
         mesh.serve(AUDIT, self._serve)
 
     # for this node's users
@@ -83,7 +83,7 @@ class Auditing:
     async def audit(self, name: str, *, leaf: str = "", ask_contract: bool = False) -> Obj:
         """Returns the report on the Placement ``name``. Raises NotFound, InvalidInput.
 
-        ``ask_contract``: have it verify the leaf, which tells the RPC endpoint what a user here cares about.
+        With ``ask_contract`` the contract verifies the leaf, which tells the RPC endpoint what a user here cares about.
         """
         row, batch, index, gaps = await self._leaf_of(name, leaf)
         evidence = await self._gather_evidence(row, batch, index, gaps, ask_contract=ask_contract)
@@ -263,7 +263,7 @@ class Auditing:
     # for others
 
     async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
-        """Raises Forbidden, NotFound."""
+        """Answers another node with the records of a leaf that it may read. Raises Forbidden, NotFound."""
         answer = self._own_answer(Digest(decode(payload, AuditQuestion).leaf), {})
         bound = answer.bound or (answer.signed if isinstance(answer, SignedAuditAnswer | MarkAuditAnswer) else None)
         if bound is None:
@@ -327,7 +327,10 @@ def _has_transcript_or_takeover(answer: AuditAnswer) -> bool:
 
 
 def _index_of(leaf: str, row: LogRow, batch: LeafBatch) -> int:
-    """Raises NotFound only if the batch is sound. The audit of a forged one must go on, to name the liar."""
+    """Returns the leaf's index in the batch, or 0 if a forged batch lacks it.
+
+    Raises NotFound only if the batch is sound. The audit of a forged one must go on, to name the liar.
+    """
     leaves = [digest.hex() for digest in batch.leaves]
     if leaf in leaves:
         return leaves.index(leaf)

@@ -1,7 +1,8 @@
 """Arranges meetings with nodes whose services cannot be dialled: they wait at this node, or at a third node.
 
-The waiting node dials out, which also works behind a router. A third node relays bytes that it cannot read. Every member that can
-be dialled does so, within the limits of :mod:`veil.services.meeting`.
+The *seeker* wants to connect, and asks the other node, the *waiter*, to dial out, which also works behind a router. A third node
+relays bytes that it cannot read. Every member that can be dialled serves as such a relay, within the limits of
+:mod:`veil.services.meeting`.
 """
 
 import asyncio
@@ -35,9 +36,9 @@ WANTED_S = 300.0
 
 
 class Calling:
-    """Arranges meetings, as the node that seeks, as the one that waits, and as the third.
+    """Arranges meetings, as the seeker, as the waiter, and as the third node that relays.
 
-    ``carrier`` is None where nothing serves Instances.
+    ``carrier`` supervises the process that carries connections to Instances; None where the node has none.
     """
 
     def __init__(
@@ -146,7 +147,10 @@ class Calling:
         return row is not None and row.is_member
 
     def _make_place(self, seeker: PeerId, waiter: PeerId) -> tuple[MeetingPlace, ...]:
-        """Makes a place at this node's own address. The token stays for a while, so that a waiting node need not begin again."""
+        """Returns a meeting place at this node, if it can be dialled.
+
+        The token stays for a while, so that a waiting node need not begin again.
+        """
         port, now_s = self._carrier.port if self._carrier is not None else 0, self._clock.now_s()
         if port in (0, DIALS_OUT):
             return ()

@@ -27,7 +27,10 @@ Reports = tuple[ContainerReport, ...]
 
 
 def _pause_s(status: InstanceStatus, containers: Reports) -> float:
-    """While one container keeps a replica from being ready, the others can change without a new status."""
+    """Returns how long to wait before asking again about an unchanged status.
+
+    While one container keeps a replica from being ready, the others can change without a new status.
+    """
     if not containers:
         return ASKED_AGAIN_S
     return WORDS_S if not status.ready and sum(not container.is_over for container in containers) > 1 else math.inf

@@ -5,8 +5,8 @@ the signatures of operators of k organisations (:meth:`veil.chain.ports.Chain.ma
 the order in which coordinators are ranked, one lease apart.
 
 Each signer checks for itself that SWIM has reported the node dead for a whole lease, that no lease of the node is left, and that
-the signer is not the one that is cut off. It signs the incarnation that died, or one above the node's floor in the registry if
-that is higher, so that no node can make itself impossible to mark.
+the signer is not the one that is cut off. It signs the incarnation that died, or one above the registry's lower bound for that
+node if that is higher, so that no node can make itself impossible to mark.
 
 A marked node returns by answering in the mesh with a higher incarnation, and sending that to the registry. Signatures for lower
 incarnations are invalid afterwards.
@@ -37,7 +37,10 @@ ASK_DEADLINE_S = 5.0
 
 MARKS_OF_PEER = 2
 MARKS_OF_PEER_PER_S = 1 / 3600
-"""A node that comes and goes is marked twice in a burst, then once an hour: each mark costs this operator a transaction."""
+"""Limits how often this node marks the same member down: twice in a burst, then once an hour.
+
+Each mark costs this operator a transaction.
+"""
 
 MARKS = 10
 MARKS_PER_S = 10 / 3600
@@ -48,7 +51,7 @@ RETURNS_PER_S = 1 / 600
 """Limits how often this node removes its own mark: 3 times in a burst, 6 times an hour."""
 
 PEERS_MAX = 1024
-"""Nodes whose marks are counted."""
+"""For how many members the node remembers the rate of its marks."""
 
 
 @dataclass(slots=True)

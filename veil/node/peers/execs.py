@@ -182,7 +182,7 @@ class MeshExecs:
         return _RemoteSession(self._mesh, peer, question.session)
 
     async def _host_of(self, instance: Obj, protocol: str) -> PeerId:
-        """Returns the Instance's holder. For an Instance that is shown here, this node's own agent knows whether it is."""
+        """Returns the Instance's holder. If the status names this node, it returns this node, whose agent checks that."""
         own = self._identity.peer_id
         if (instance.get("status") or {}).get("peer") == peer_id_text(own):
             return own

@@ -28,7 +28,7 @@ log = logging.getLogger(__name__)
 
 OPEN = "logs-open/1"
 OPEN_FOR_SITE = "site-logs/1"
-"""Is like OPEN, for a node of the same organisation, and the rules of datasets do not apply."""
+"""Opens a log for a node of the same organisation. Unlike with OPEN, the rules of datasets do not apply."""
 NEXT = "logs-next/1"
 READER_IDLE_S = 30.0
 READERS_MAX = 64

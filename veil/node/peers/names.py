@@ -57,7 +57,7 @@ class _NamespaceCache:
     policies: EncodedPolicies | None = None
     read_s: float = -math.inf
     written: set[tuple[str, str]] | None = None
-    """Kind and name of the objects that were written since; None if all have to be read."""
+    """Kind and name of the objects that were written since the last read; None if all have to be read."""
     changed_workloads: set[ObjectId] = field(default_factory=set)
     """The workloads whose replicas have a new status since the last read."""
     policy_table: PolicyTable | None = None
@@ -76,7 +76,7 @@ class _NamespaceCache:
     """The encoded services from which ``answer`` was built."""
     answer: PreparedAnswer | None = None
     recent: RecentContents = field(default_factory=RecentContents)
-    """The shared answers that other nodes were given."""
+    """The recent answers that other nodes were given, without their tickets. A patch starts from one of them."""
     standby: tuple[PreparedAnswer, bytes] | None = None
     """The StandbyNames, and the answer that they were made of."""
     unready: set[str] = field(default_factory=set)
@@ -194,7 +194,7 @@ class KnownNames:
         return cache.answer
 
     def patch(self, namespace: NamespaceId, known_digest: bytes) -> Patch:
-        """Returns what leads from the shared answer with the digest ``known_digest`` to the present one."""
+        """Returns the patch that turns the answer with the digest ``known_digest`` into the present one."""
         answer, recent = self.answer(namespace), self._caches[namespace].recent
         recent.advance(answer.shared_pieces, answer.shared_digest)
         return recent.patch(known_digest)
@@ -282,7 +282,10 @@ class KnownNames:
             cache.index_name(name)
 
     def _read_policies(self, namespace: NamespaceId, cache: _NamespaceCache, objects: _Changes) -> EncodedPolicies | None:
-        """A NetworkPolicy that is on the chain and not here yet counts as one that cannot be read."""
+        """Updates the namespace's encoded NetworkPolicies, and returns them; None if it has none.
+
+        A NetworkPolicy that is on the chain and not here yet counts as one that cannot be read.
+        """
         policies = objects["NetworkPolicy"]
         cache.policy_ids.difference_update(self._projection.names.id_of("NetworkPolicy", cache.name, name) for name in policies)
         cache.policy_ids.update(object_of(policy) for policy in policies.values() if policy is not None)
@@ -302,7 +305,7 @@ class KnownNames:
         return cache.policy_table.update(workloads, policies, unread=unread)
 
     def _by_public_name(self, namespace: str, workloads: Mapping[str, Obj | None]) -> dict[str, Obj | None]:
-        """Policies list all workloads of the namespace for its hosts, so they go by what the chain calls them."""
+        """Returns the workloads by their names on the chain, because the policies list all of them for the replicas' nodes."""
         alias_of = partial(self._projection.names.public_name, "Workload", namespace)
         deleted = dict.fromkeys(alias_of(name) for name, workload in workloads.items() if workload is None)
         return deleted | {public_name(workload): workload for workload in workloads.values() if workload is not None}

@@ -1,7 +1,7 @@
 """Carries the messages of a joint ceremony for the operator's command (:mod:`veil.ceremony.post`).
 
-The node gives each post to its readers, and asks other members for theirs when the command says so. It understands none of them,
-and it stores nothing that a peer sends.
+A *post* is one such message, meant for certain members, its *readers*. The node gives each post to its readers, and asks other
+members for theirs when the command says so. It understands none of them, and it stores nothing that a peer sends.
 """
 
 import asyncio
@@ -29,14 +29,17 @@ DEADLINE_S = 30.0
 """How long one piece may take. It allows for a relayed connection on a slow line."""
 
 SERVED_BYTES_PER_S = 64 * 1024 * 1024
-"""A reader that asks for more waits: the mesh limits the size of a peer's requests, but not that of the answers."""
+"""A reader that asks for more than this has to wait.
+
+The mesh limits the size of a peer's requests, but not that of the answers.
+"""
 
 READERS_MAX = 1024
 """For how many readers the rate is remembered."""
 
 
 class MeshPosts:
-    """Answers other dealers from its start, and its own operator after :meth:`listen`."""
+    """Serves posts to other dealers as soon as it is made, and serves the operator's command after :meth:`listen`."""
 
     def __init__(self, mesh: Mesh, directory: Path, clock: Clock) -> None:
         self._mesh = mesh
@@ -67,7 +70,7 @@ class MeshPosts:
             log.info("deleted the %s of a key ceremony that has been silent for %d days", " and ".join(deleted), KEPT_S // 86_400)
 
     async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
-        """A post for other readers gets the same answer as one that does not exist."""
+        """Answers with a piece of a post. A post for other readers gets the same answer as one that does not exist."""
         question = decode(payload, PostQuestion, max_bytes=QUESTION_MAX_BYTES)
         if (piece := await asyncio.to_thread(self._shelf.piece, question, peer)) is None:
             return b""

@@ -1,8 +1,8 @@
 """Decides which replicas get their DNS names before they run. Pure.
 
-The ranks of a Job or a group look for each other as they start, and many programs give up when a name does not exist. A
-connection to such a name waits for the replica, as one to a service does. Other replicas get their names when they are ready:
-databases tell by a missing name that they are the first.
+The replicas of a Job or a group, its *ranks*, look for each other as they start, and many programs give up when a name does not
+exist. A connection to such a name waits for the replica, as one to a service does. Other replicas get their names when they are
+ready: databases tell by a missing name that they are the first.
 """
 
 from collections.abc import Callable, Iterable

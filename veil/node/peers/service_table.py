@@ -1,4 +1,8 @@
-"""Turns a home node's answer about one namespace into the services that the carrier is told, one changed name at a time. Pure."""
+"""Turns a home node's answer about one namespace into services for the carrier, one changed name at a time. Pure.
+
+The *carrier* is the process that carries connections to Instances. An *entrance* is a port of this machine at which clients from
+outside reach a Service.
+"""
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -33,7 +37,10 @@ class ServiceTable:
         self._names_by_workload = LabelIndex()
         """The names, by the workloads that they lead to."""
         self._ranked: set[str] = set()
-        """The names that lead to a workload with ranks. They share one limit, so a change of one can concern the others."""
+        """The names that lead to a workload whose replicas get DNS names before they run (:mod:`veil.node.peers.ranks`).
+
+        They share one limit, so a change of one can concern the others.
+        """
         self._ranks: dict[tuple[str, str], int] = {}
         self._due: set[str] = set()
         for service in remembered:

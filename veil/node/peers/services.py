@@ -1,8 +1,9 @@
 """Asks home nodes where the services of this node's Instances run, and passes that to the process that carries connections.
 
 Home nodes know already which replicas are ready, and on which nodes: winners renew there. A node that runs an Instance of a
-namespace may ask, and is given a ticket with the answer. A node that has a recent answer is sent only what differs from it.
-While no home node answers, the committee stands in (:mod:`veil.node.homes.standby`); without both, what was heard last holds.
+namespace may ask, and is given a *ticket* with the answer: the home node's signed permission to connect to the namespace's
+Instances. A node that has a recent answer is sent only a *patch*, which has what differs from it. While no home node answers, the
+committee stands in (:mod:`veil.node.homes.standby`); without both, what was heard last holds.
 """
 
 import asyncio
@@ -55,7 +56,7 @@ log = logging.getLogger(__name__)
 
 SERVICES = "services/3"
 WHOLE_SERVICES = "services/2"
-"""Is answered with all names or none. Nodes of 0.7.0 know only this request."""
+"""This request is answered with all names or none, and never with a patch. Nodes of 0.7.0 know only this request."""
 
 NOTHING = PreparedAnswer(None, (), None).encoded(None)
 """The whole answer to a node that runs nothing of the namespace, or knows it all."""
@@ -86,7 +87,7 @@ class _HomeAnswer:
     digest: bytes = b""
     """The digest of the whole answer as it came; empty if it came as a patch."""
     shared: bytes = b""
-    """The shared answer, to which the next patch refers; empty if no patch came."""
+    """The part of the answer that all nodes get alike, to which the next patch refers; empty if no patch came."""
     shared_digest: bytes = b""
     runners: tuple[PeerId, ...] | None = None
     """The nodes that hold a replica of the namespace; None if no patch came."""
@@ -100,7 +101,7 @@ class _HomeAnswer:
 class ServiceDirectory:
     """Answers as a home node, and asks for the namespaces that have Instances here. :meth:`sync` is level-triggered.
 
-    ``carrier`` is None where Instances have no network of this node's.
+    ``carrier`` supervises the process that carries connections; None where the node does not manage Instances' networks.
     """
 
     def __init__(
@@ -234,7 +235,10 @@ class ServiceDirectory:
         self._due.clear()
 
     def _note_changes(self) -> None:
-        """Makes the objects due whose names have changed, and all of a namespace that this node sees in another way."""
+        """Marks the objects whose conditions may be outdated because their names have changed.
+
+        It marks a whole namespace if this node becomes or ceases to be its home, or if its home nodes fall silent or return.
+        """
         before, viewpoints = self._viewpoints, {}
         for namespace in {namespace for kind in NAMED_KINDS for namespace in self._store.namespaces(kind)}:
             space_id = namespace_id(namespace)
@@ -296,7 +300,10 @@ class ServiceDirectory:
                 self._accept_view(name, view)
 
     def _accept_view(self, name: str, view: CommitteeView) -> None:
-        """A node without a home node's ticket signs its own, which only names it: other holders go by the committee."""
+        """Stores what the committee says of a namespace, in place of a home node's answer.
+
+        A node without a home node's ticket signs its own, which only names it: other holders go by the committee.
+        """
         self._views[name] = view, expiry_s(self._clock.now_s())
         if view.names is None:
             return
@@ -380,7 +387,10 @@ class ServiceDirectory:
         )
 
     def _blocks(self, name: str) -> dict[str, bytes]:
-        """Returns the other nodes that run the namespace, by their blocks. Only the registry says which block a node has."""
+        """Returns the other nodes that run the namespace, by their address blocks.
+
+        Only the registry says which block a node has.
+        """
         assert self._carrier is not None
         if (network := self._carrier.pod_network) is None:
             return {}
@@ -455,7 +465,10 @@ class ServiceDirectory:
         return NOTHING if answer.digest(ticket) == question.known else answer.encoded(ticket)
 
     def _may_read(self, request: str, sender: PeerId, namespace: NamespaceId) -> bool:
-        """False also for a node that has just begun to run an Instance, until it has renewed here. Raises Forbidden."""
+        """True if ``sender`` may read the namespace's service names. Raises Forbidden.
+
+        A node that has just begun to run an Instance may read them only once it has renewed its lease here.
+        """
         if self._identity.peer_id not in self._projection.namespace(namespace).homes:
             raise Forbidden("this node is not a home node of the namespace")
         if self.is_listening:

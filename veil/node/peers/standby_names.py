@@ -1,4 +1,4 @@
-"""Joins the names that a home node has left behind with the holders that the committee confirms. Pure."""
+"""Joins the service names that a home node has left with the committee, and the holders that the committee confirms. Pure."""
 
 from collections import defaultdict
 from collections.abc import Sequence
@@ -12,7 +12,10 @@ from veil.wire.peers.services import HeldReplica, ReadyReplica, StandbyNames
 
 
 class CommitteeView(NamedTuple):
-    """Holds what the committee says of a namespace. ``names`` is None if it has none; ``digest`` is that of their box."""
+    """Holds what the committee says of a namespace.
+
+    ``names`` is None if it has none; ``digest`` identifies the encrypted names.
+    """
 
     replicas: Sequence[HeldReplica]
     names: StandbyNames | None

@@ -33,7 +33,7 @@ VIEW_S = 5.0
 
 ASK_DEADLINE_S = 5.0
 PAGE_MAX_BYTES = 1024 * 1024
-"""A page ends with the workload that fills it."""
+"""A page of the answer ends with the workload that takes it beyond this size."""
 
 PAGES_MAX = 1024
 """How many pages of one namespace are read before the home node is given up."""
@@ -52,7 +52,7 @@ class _NamespaceView:
     """The pages, by the id after which each begins."""
     keys: dict[Digest, bytes] = field(default_factory=dict)
     life: bytes = b""
-    """The name of the namespace's life in which the keys were asked for."""
+    """Tells the namespace whose keys were asked for apart from others that had its name (:mod:`veil.store.name_reuse`)."""
     replicas: set[tuple[ObjectId, int, int]] = field(default_factory=set)
 
     def workloads(self) -> Iterator[ViewedWorkload]:
@@ -64,7 +64,7 @@ class Viewing:
     """Answers viewers' nodes, and shows home nodes' answers if this node is a viewer's. :meth:`sync` is level-triggered.
 
     ``on_keys`` is called when the set of sealed parts that can be opened changes. A home node's status is ignored for a workload
-    that this node ``coordinates``, and for a replica whose holder it ``hears`` as a stand-in: its own is newer.
+    that this node ``coordinates``, and for a replica whose holder it ``hears`` as a deputy: its own is newer.
     """
 
     def __init__(

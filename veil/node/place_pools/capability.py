@@ -32,7 +32,7 @@ QUEUED_MAX = 65_536
 
 
 class PlacePoolsCapability(Capability):
-    """Gives each waiting replica one pool at most."""
+    """Makes pools for the replicas that wait for the committee. Each replica gets one pool at most."""
 
     def __init__(self, node: CoreParts) -> None:
         self._state, placement, writer = node.state, node.work.placement, node.upkeep.writer

@@ -1,4 +1,4 @@
-"""Decides which waiting workloads share a pool, how large its places are, and who gets which. Pure.
+"""Decides which waiting workloads share a pool, how large its places are, and which workload gets which. Pure.
 
 Only workloads that ask the same of their nodes, and whose sizes are close, share one. So a pool goes where each of them could
 have gone, and holds little more room than they need.
@@ -87,7 +87,10 @@ def envelope_for(workloads: Sequence[WaitingWorkload], uid: bytes) -> Envelope:
 
 
 def size_for(workloads: Sequence[WaitingWorkload]) -> Resources:
-    """Returns a place that each of their replicas fits. It has as many containers, for a runtime that takes memory for each."""
+    """Returns a place that each of their replicas fits.
+
+    It has as many containers as they do, for a runtime that takes memory for each.
+    """
     sizes = [workload.resources.total() for workload in workloads]
     largest = ContainerResources(
         cpu_milli=max(size.cpu_milli for size in sizes),

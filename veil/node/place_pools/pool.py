@@ -26,7 +26,7 @@ WANTED_AGAIN_S = 0.3
 """How often the pool's coordinator is asked until there is a place: it may not have read the pool yet."""
 
 UNDER_WAY = (reasons.PLACING, reasons.APPENDING, reasons.LISTENING)
-"""What the coordinator says of a place that it is still looking for."""
+"""The coordinator reports these reasons for a place that it is still looking for."""
 
 SENDS_PER_OFFER = 3
 """How often the workloads' coordinators are told within ``offer_s``, for which they wait each time."""
@@ -34,7 +34,7 @@ SENDS_PER_OFFER = 3
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PoolHost:
-    """Holds what a pool uses of its node."""
+    """Holds the node's settings and functions that a pool uses."""
 
     settings: PlacementSettings
     create: Callable[[Envelope, Resources], Awaitable[None]]
@@ -109,7 +109,10 @@ class PlacePool:
 
     @property
     def _hand_out_s(self) -> float:
-        """A takeover has its answer within ``offer_s``, and its append within ``reserve_s``."""
+        """How long handing out the places may take.
+
+        A takeover has its answer within ``offer_s``, and its append within ``reserve_s``.
+        """
         return self._host.settings.offer_s + self._host.settings.reserve_s
 
     async def _wait_until_taken(self) -> None:

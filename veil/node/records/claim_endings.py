@@ -59,7 +59,7 @@ class ClaimEndings:
                 await self._writer.write({**claim, "status": {**claim["status"], ENDS_WITH: "", DISCARDED: False}})
 
     def _is_given_up(self, owner: ClaimAddress, *, is_used: bool) -> bool | None:
-        """True if the policy of the StatefulSet deletes the claim now; None if that has ended, and left the claim.
+        """True if the policy of the StatefulSet deletes the claim now; None if the StatefulSet is gone and the claim stays.
 
         The chain decides, because the store may not show an object yet.
         """

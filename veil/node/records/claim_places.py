@@ -1,7 +1,8 @@
 """The acting home node gives replicas their claims, binds these to nodes, and keeps each workload where its claims are.
 
 A claim is bound to the node that is to run the first replica that has it. A replica begins only where the chain says that its
-claims are, so two that have one at the same time cannot begin on different nodes: the node of the second one gives it away.
+claims are, so two replicas that share a claim cannot begin on different nodes: the second one's node gives its replica away. A
+claim's *place* is how the chain names its node.
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -82,7 +83,7 @@ class ClaimPlaces:
     def _bind_claims(self, workloads: Iterable[Obj]) -> list[Obj]:
         """Returns the claims that have no node yet and can get one, each with that node in its status.
 
-        No claim gets a node that is down: it has no data there, and a restore may be taking its companions away from there.
+        No claim gets a node that is down: it has no data there, and a restore may be moving the replica's other claims away.
         """
         bound: dict[str, Obj] = {}
         for workload in workloads:

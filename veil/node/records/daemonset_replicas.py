@@ -5,8 +5,8 @@ to the rest: at most one replica is on a node. A node that runs one counts also 
 joins would be left without a replica. A site that has the workload's datasets counts also before it has approved the owner, so
 that a replica waits for it and says why.
 
-Work that ends waits for every site. So its number includes nodes that are down or cordoned, and only grows while its template
-stays: a site whose rules have an error for a minute must not complete the work by its absence.
+Work that ends by itself, such as a Job, waits for every site. So its number includes nodes that are down or cordoned, and only
+grows while its template stays: a site whose rules have an error for a minute must not complete the work by its absence.
 """
 
 from collections.abc import Awaitable, Callable
@@ -25,7 +25,7 @@ from veil.wire.objects import REPLICAS_MAX
 
 
 class ReplicaCounts:
-    """Writes the counts. ``acts`` says whether this node is in charge of a workload; ``apply`` is the writer's."""
+    """Writes the replica counts. ``acts`` says whether this node is in charge of a workload; ``apply`` writes to the chain."""
 
     def __init__(
         self,
@@ -46,7 +46,7 @@ class ReplicaCounts:
         await reconcile_each(workloads, self._reconcile, for_what="how many nodes should run it")
 
     def is_counted(self, workload: Obj) -> bool:
-        """True unless the number of the workload's replicas has yet to follow its nodes."""
+        """True if the workload's number of replicas is up to date with its nodes, or if it does not run on every node."""
         spec = workload["spec"]
         return not spec.get("everyNode") or (not _is_new_work(workload) and self._count(workload) == spec["replicas"])
 
@@ -81,6 +81,9 @@ class ReplicaCounts:
 
 
 def _is_new_work(workload: Obj) -> bool:
-    """True if work that ends has its number from its author or an earlier template: nothing was written since its template."""
+    """True for work that ends by itself and was not written since its template changed.
+
+    Its number of replicas is then still its author's, or an earlier template's.
+    """
     desired = desired_of(workload)
     return desired.ends and desired.generation == workload["metadata"]["generation"]

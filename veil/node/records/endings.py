@@ -25,7 +25,9 @@ from veil.types import Clock, Obj, metadata_of
 
 
 class Endings:
-    """Writes the records. ``acts`` is true for a workload in this node's charge; ``apply`` and ``delete`` are the writer's.
+    """Records how work has ended.
+
+    ``acts`` is true for a workload in this node's charge; ``apply`` and ``delete`` write to the chain.
 
     ``is_counted`` is false for work on every node that may need more replicas. That has not succeeded yet.
     """
@@ -93,7 +95,10 @@ class Endings:
             await self._delete(workload)
 
     async def _record(self, workload: Obj, record: WorkOutcome) -> None:
-        """Raises LimitExceeded where the released envelope has no room: then the work is done again when its node leaves."""
+        """Writes the work's outcome to the chain.
+
+        Raises LimitExceeded where the released envelope has no room: then the work is done again when its node leaves.
+        """
         status = {**(workload.get("status") or {}), RECORD: record.shown()}
         await self._apply(Admitted.of({**workload, "status": status}), workload)
 

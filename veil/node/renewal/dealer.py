@@ -2,7 +2,8 @@
 
 An interrupted dealer is started again, and resumes with the same seeds, which gives a cheat nothing. A failed ceremony is never
 repeated. If the renewal's plan changes midway, the node finishes its checks and begins again, unless a run was picked and cannot
-be checked, or a dealer of a ceremony with several runs is lost.
+be checked, or a dealer of a ceremony with several runs is lost. A *run* is one making of the keys: where a ceremony has several,
+one is picked for use, and the others are checked.
 """
 
 import asyncio

@@ -25,7 +25,10 @@ WRITE_AGAIN_S = 60.0
 
 
 class EpochHandover:
-    """Makes the writes where this node may, and otherwise says who does. Methods raise VeilError."""
+    """Writes an epoch's steps to the registry if this node may, and otherwise says which party has to.
+
+    Methods raise VeilError.
+    """
 
     def __init__(self, member: LocalMember, writes: EpochWrites) -> None:
         self._member = member

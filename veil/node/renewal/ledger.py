@@ -1,8 +1,9 @@
 """A member records its ceremonies on disk, and bounds how many it begins without its operator.
 
 One member's word is enough for a ceremony, since no other can see that a share is lost. So is a departure, which an administrator
-can cause. A ceremony is therefore *unusual* unless it is the first for keys that are known to be worn, REST_S after the last one.
-The first one after a founded cluster's organisations have changed is not counted: a majority admits each, and each leaves once.
+can cause. A ceremony is therefore *unusual* unless it is the first for *worn* keys, at least REST_S after the last ceremony. Keys
+are worn once half of their decisions are known to be used. The first ceremony after a founded cluster's organisations have
+changed is not counted: a majority admits each, and each leaves once.
 """
 
 from pathlib import Path
@@ -31,7 +32,7 @@ class RenewalGrounds(NamedTuple):
 
     is_worn: bool
     organisations: tuple[int, ...]
-    """The organisations' numbers of joining, where the keys follow them."""
+    """The number with which each voting organisation joined; empty unless the committee follows the organisations."""
 
 
 class RenewalLedger:
@@ -77,7 +78,10 @@ class RenewalLedger:
         return tuple(earlier for earlier in self._record.unfinished if earlier.follows == plan.follows)
 
     def note_report(self, plan: RenewalPlan) -> None:
-        """Records that the dealers can begin. A cheat can hide from this member that they do."""
+        """Counts a ceremony of several dealers, unless they are twins, as unfinished from this member's report on.
+
+        The dealers can begin then, and a cheat can hide from this member that they do.
+        """
         earlier = self.unfinished(plan)
         if plan.runs != TWIN_RUNS and len(plan.dealers) > 1 and all(other.dealers != plan.dealers for other in earlier):
             self._save(replace(self._record, unfinished=(*earlier, plan)))

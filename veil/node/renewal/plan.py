@@ -23,7 +23,7 @@ from veil.wire.nodes import KeyEpoch
 from veil.wire.peers.key_renewal import FOUNDERS_MIN, SEATS_MAX, RenewalPlan
 
 DEALERS_WANTED = 3
-"""So many organisations deal, or as many as the threshold if that is more."""
+"""How many organisations deal: this many, or as many as the threshold if that is more."""
 
 
 class NoPlan(Refused):
@@ -49,7 +49,7 @@ class CommitteeSeats(NamedTuple):
 
 
 SeatingRule = Callable[[PlanFacts], CommitteeSeats]
-"""Stands for what a standing consent covers. Raises NoPlan."""
+"""Returns the next committee, within what the operator's standing consent covers. Raises NoPlan."""
 
 
 def same_organisations(facts: PlanFacts) -> CommitteeSeats:

@@ -175,7 +175,10 @@ class KeyRenewer:
         return None
 
     async def _kept_plan(self, follows: bytes) -> RenewalPlan | None:
-        """Returns the plan of an epoch that has all its members, if it is published or votes for it may be on their way."""
+        """Returns the plan of the epoch that was already made, if the node has to stay with it; else None.
+
+        That is so while the epoch has all its members, and is published or votes for it may be on their way.
+        """
         projection, begun = self._member.projection, self._seat.ledger.begun
         if not (begun and begun.made and begun.plan.follows == follows and self._are_members(begun.plan.committee)):
             return None

@@ -1,4 +1,8 @@
-"""A member of the planned committee reports its class and a one-time key, deals if it is a dealer, and consents to the result."""
+"""A member of the planned committee signs a report, deals if it is a dealer, and consents to the result.
+
+With its *report* the member takes its seat in the ceremony. The report has the one-time key to which the dealers seal
+its share.
+"""
 
 import shutil
 from contextlib import suppress
@@ -27,7 +31,10 @@ from veil.wire.peers.consents import OperatorConsent
 from veil.wire.peers.key_renewal import BegunRenewal, RenewalPlan
 
 DEALERS_STAYING_MIN = 2
-"""In a founded cluster a ceremony with runs may lose a dealer if so many stay: each has the evidence of the other."""
+"""In a founded cluster a new ceremony may follow an unfinished one if this many of its dealers stay.
+
+Each of them has the evidence of how the other behaved.
+"""
 
 
 class OwnSeat:
@@ -46,7 +53,7 @@ class OwnSeat:
 
     @property
     def follows_members(self) -> bool:
-        """True if the operator has given the wider consent, and the cluster is a founded one."""
+        """True in a founded cluster, if the operator has consented that the committee follows its organisations."""
         return self._consents.follows_members and self._member.projection.council() is not None
 
     def report(self, plan: RenewalPlan) -> str:
@@ -93,7 +100,10 @@ class OwnSeat:
         return consent.digest == begun.made
 
     def is_checking(self, begun: BegunRenewal) -> bool:
-        """True while the dealer works between the pick and the end of its checks. Ending it would leave all others suspect."""
+        """True while this node's dealer checks the other dealers, after one of the ceremony's runs was picked.
+
+        Ending it then would leave all of them suspected of cheating.
+        """
         return self.dealer.is_running and not self._suspects().isdisjoint(begun.plan.dealers)
 
     async def leave(self, begun: BegunRenewal, present: RenewalPlan) -> None:

@@ -75,7 +75,7 @@ class CommitteeStatuses:
         return f"begun by {', '.join(willing)}" if willing else ""
 
     def is_worn(self, own: PeerId) -> bool:
-        """True if this node has counted half of the epoch's decisions, or if two organisations say so.
+        """True if this node has counted half of the epoch's decisions, or if two organisations report that.
 
         A limit below the default never counts: an administrator could let every epoch end after one decision.
         """

@@ -22,7 +22,10 @@ SYNC_S = 3.0
 
 
 class RolesCapability(Capability):
-    """Keeps the book of the node's present organisation. A node that changes hands brings no binding along."""
+    """Keeps the RoleBook, the roles and bindings of the node's organisation.
+
+    A node that moves to another organisation brings no binding along.
+    """
 
     def __init__(self, node: CoreParts) -> None:
         base, state = node.base, node.state

@@ -31,7 +31,10 @@ REFRESH_S = 30.0
 NODES_PER_REFRESH = 16
 
 SCOPES_PER_PASS_MAX = 256
-"""How many scopes a node fetches from one other before the rest get their turn."""
+"""How many scopes a node fetches from one other before the rest get their turn.
+
+A *scope* has the roles and bindings of one namespace, or those of the whole cluster.
+"""
 
 
 class RoleSharing:
@@ -78,7 +81,7 @@ class RoleSharing:
         self._due_s.pop(peer, None)
 
     async def _fetch(self, peer: PeerId) -> bool:
-        """Returns whether there is nothing left to fetch."""
+        """Fetches the roles that ``peer`` has and this node lacks. True if nothing is left to fetch."""
         count, received, is_whole = self.book.write_count, list[bytes](), True
         for _ in range(SCOPES_PER_PASS_MAX):
             question = RolesQuestion(

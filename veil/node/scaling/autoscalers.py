@@ -46,7 +46,7 @@ class _ScalerState:
     history: ScalingHistory
     counts: Mapping[str, CpuCount] = field(default_factory=dict)
     unsure: tuple[int, int] | None = None
-    """The numbers before and after a write whose outcome is not known."""
+    """The numbers of replicas before and after a write whose outcome is not known."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,7 +63,7 @@ class _ScalingStep:
 
 
 class Autoscalers:
-    """Acts for the autoscalers that this node is in charge of. ``apply`` is the writer's."""
+    """Acts for the autoscalers that this node is in charge of. ``apply`` writes a workload to the chain."""
 
     def __init__(
         self,
@@ -82,7 +82,7 @@ class Autoscalers:
         self._use = use
         self._apply = apply
         self._states: dict[str, dict[tuple[str, str], _ScalerState]] = {}
-        """By namespace, then by the uids of autoscaler and workload."""
+        """The states by namespace, then by the uids of autoscaler and workload."""
         self._budgets: dict[str, GrowthBudget] = {}
 
     async def sync(self) -> None:

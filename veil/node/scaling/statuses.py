@@ -88,7 +88,7 @@ class AutoscalerStatuses:
                 await asyncio.gather(*(self._fetch(namespace, peer) for peer in self._peers_to_ask(namespace)))
 
     def _peers_to_ask(self, namespace: str) -> list[PeerId]:
-        """Returns the node that acts. That node asks the others, one of which may have acted while it was away."""
+        """Returns the acting home node; on that node itself the other home nodes, which may have acted while it was away."""
         acting = self._acting(namespace)
         able = {
             member.peer

@@ -13,7 +13,7 @@ from veil.node.sites.directory import SiteDirectory, SiteHost
 from veil.services.state import Site
 
 SITES_S = 5.0
-"""How soon an Ingress shows what the proxy reports, which wakes no loop."""
+"""How soon an Ingress shows what the proxy reports. The loop has to poll, because such a report wakes nothing."""
 
 REST_S = 0.2
 """One apply brings many Ingresses, Services and Secrets, and one pass serves them all."""
@@ -65,7 +65,7 @@ class SitesCapability(Capability):
         return [Condition("SitesReady", "Listening", "NotListening", self._check_proxy)]
 
     async def _sync_sites(self) -> None:
-        """The services' loop finds the Instances behind a new site."""
+        """Updates the web sites. If they have changed, it wakes the services' loop, which finds the Instances behind them."""
         before = self._sites()
         try:
             await self._directory.sync()
@@ -77,7 +77,7 @@ class SitesCapability(Capability):
         return self._carrier.sites if self._carrier is not None else ()
 
     def _certifies(self, namespace: str) -> bool:
-        """True if this node acts among those that serve the namespace's sites."""
+        """True if this node is the one that orders certificates, among those that serve the namespace's sites."""
         viewpoint = self._state.viewpoint
         return self._state.acting.among(viewpoint.entrances_of(namespace)) == viewpoint.peer
 

@@ -1,8 +1,8 @@
 """Veil gets and renews certificates for the names of Ingresses with an issuer.
 
 Each becomes the Secret that its Ingress names. So all home nodes have it, sealed as every Secret is, and serve it as they serve
-one that a user wrote. Of the home nodes that the namespace's owner operates, the first that is alive asks. Whichever of them
-the issuer meets can prove the names: the account is a Secret as well.
+one that a user wrote. Of the home nodes that the namespace's owner operates, the first that is alive orders them. Any of them can
+answer the issuer's challenge for a name, because the ACME account is a Secret as well.
 """
 
 import base64
@@ -63,7 +63,7 @@ class SiteCertificates:
         self._authorities = authorities
         self._issue = issue
         self._since_s: dict[tuple[str, ...], float] = {}
-        """When each set of names could be proven first."""
+        """Since when this node can answer the issuer's challenges for each set of names."""
         self._failed: dict[tuple[str, ...], tuple[float, float]] = {}
         """For each refused set of names: the time of the next try, and the length of the pause."""
         self.problems: dict[Key, Problem] = {}
@@ -71,7 +71,7 @@ class SiteCertificates:
 
     @property
     def thumbprints(self) -> Mapping[str, str]:
-        """Returns the thumbprints by which names are proven, by namespace."""
+        """Returns the thumbprint of each namespace's ACME account, with which the node answers the issuer's challenges."""
         accounts = (secret for secret in self._store.list("Secret") if secret["metadata"]["name"] == ACCOUNT)
         texts = {str(secret["metadata"]["namespace"]): text_of(secret, THUMBPRINT) for secret in accounts}
         return {namespace: text for namespace, text in texts.items() if re.fullmatch(r"[-_A-Za-z0-9]+", text)}

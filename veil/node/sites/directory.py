@@ -1,6 +1,6 @@
-"""The node tells its sites to the process that serves them, and shows how they fare in their Ingresses.
+"""The node passes its web sites to the *carrier*, the process that serves them, and shows their state in their Ingresses.
 
-Home nodes that the namespace's owner operates serve them, as they have the entrances of its services.
+The home nodes that a namespace's owner operates serve its sites. They also accept outside clients for its Services.
 """
 
 import asyncio

@@ -1,6 +1,7 @@
-"""The Ingresses of the namespaces that have their entrances here decide which sites this machine serves. Pure.
+"""Works out which web sites this machine serves, from the Ingresses of the namespaces whose outside clients it accepts. Pure.
 
-A host name belongs to one namespace: to the one that has it already, else to the one whose Ingress is older. The others are told.
+A host name belongs to one namespace: to the one that has it already, else to the one whose Ingress is older. Other namespaces'
+Ingresses get the problem HostTaken.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -24,7 +25,10 @@ Key = tuple[str, str]
 """An Ingress, by namespace and name."""
 
 ACCOUNT, THUMBPRINT = "acme-account", "thumbprint"
-"""The Secret of a namespace for which issuers certify its names, and what of it they ask for (in the clear, as base64)."""
+"""The name of the Secret with a namespace's ACME account, and the key of the account's thumbprint in it.
+
+Issuers ask for the thumbprint, and get it in the clear, as base64.
+"""
 
 
 class Problem(NamedTuple):
@@ -118,7 +122,7 @@ def claimed_hosts(spec: Obj) -> list[str]:
 
 
 def is_sound(ingress: Obj) -> bool:
-    """Writers of the namespace can use other programs than Veil, and haproxy reads what is in it."""
+    """True if the Ingress is valid. The namespace's writers can use other programs than Veil, and haproxy reads its content."""
     if not conforms(ingress["spec"], schema("Ingress")["properties"]["spec"]) or any(broken(ingress)):
         return False
     return not http_routes.holds(ingress) or not any(http_routes.broken(ingress))

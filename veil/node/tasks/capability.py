@@ -29,7 +29,10 @@ _SCHEDULING = "tasks"
 
 
 class TasksCapability(Capability):
-    """Accepts a namespace's tasks on its first home node, alive or not: the chain names one, and liveness could name two."""
+    """Accepts a namespace's tasks only on its first home node, also while that is down.
+
+    The chain names exactly one first home node, whereas two nodes could each take themselves for the first that is alive.
+    """
 
     def __init__(self, node: CoreParts) -> None:
         state, base, slots = node.state, node.base, node.work.hosting.slots

@@ -57,7 +57,7 @@ class TaskDesk:
             self._on_task_change(key)
 
     async def serve(self, peer: PeerId, payload: bytes) -> bytes:
-        """Answers a TasksQuestion. A node learns only of its own tasks. Raises WireInvalid, Unavailable."""
+        """Answers a TasksQuestion. A home node learns only of its own tasks. Raises WireInvalid, Unavailable."""
         if not self._slots.is_known:
             raise NodeUnavailable("this node is starting")
         question, home = decode(payload, TasksQuestion), self._homes.setdefault(peer, _HomeState())

@@ -20,7 +20,10 @@ from veil.types import Clock, Obj, Random, rfc3339
 
 
 class TaskLifecycle:
-    """Looks only at the tasks that have changed. Methods raise StorageUnavailable."""
+    """Takes the next step for each task that has changed. A *run* is one Instance of a task.
+
+    Methods raise StorageUnavailable.
+    """
 
     def __init__(self, records: TaskRecords, clock: Clock, random: Random) -> None:
         self._records = records

@@ -1,5 +1,7 @@
 """A home node sends each host the runs that the journal has given its slots, and records what the host reports.
 
+A *run* is one Instance of a task, a *host* is a node that holds slots, and a *ticket* is a run's name on its host.
+
 A run goes back into the queue only if its host cannot have started it. In every other case of doubt it fails.
 """
 
@@ -67,7 +69,10 @@ class _Link:
 
 
 class HostLinks:
-    """Has at most one question under way to each host. ``ask`` sends TASKS; ``wake`` hears that a host answers again."""
+    """Exchanges orders and reports with the hosts, with at most one question under way to each.
+
+    ``ask`` sends TASKS; ``wake`` is called when a host answers again.
+    """
 
     def __init__(
         self,
@@ -223,7 +228,10 @@ class HostLinks:
         return leaf_of(slot or {}) != leaf_of(run)
 
     def _is_fenced(self, run: Obj, silent_s: float) -> bool:
-        """True if the run's host has been silent for the fencing time. Only a Pod with ``once`` has to wait for that."""
+        """True if the run may be given up after its host has been silent for ``silent_s``.
+
+        Only a Pod with ``once`` has to wait, for the fencing time (:mod:`veil.node.instances.once`).
+        """
         task = self._records.find(task_of(run)) if is_of_once(run) else None
         return task is None or silent_s >= patience_s(task, self._lease_s)
 

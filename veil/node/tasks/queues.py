@@ -31,7 +31,7 @@ NO_SLOT = "NoSlot"
 
 @dataclass(slots=True)
 class PoolQueue:
-    """Holds the runs of one pool that have not ended, each with what it reserves."""
+    """Holds the runs (Instances of tasks) of one pool that have not ended, each with what it reserves."""
 
     waiting: OrderedDict[Name, Figures] = field(default_factory=OrderedDict)
     held: dict[Name, Figures] = field(default_factory=dict)

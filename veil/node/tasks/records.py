@@ -1,4 +1,7 @@
-"""A task is a Workload with Instances like any other, but its truth is this node's journal. The store only shows it."""
+"""A task is a Workload with Instances like any other, but this node's journal keeps it, not the chain.
+
+The store only shows it.
+"""
 
 from collections.abc import Callable, Sequence
 
@@ -21,7 +24,7 @@ def task_of(obj: Obj) -> Name:
 class TaskRecords:
     """Writes tasks to the journal, and then to the store. Methods raise StorageUnavailable, and have changed nothing then.
 
-    ``namespace_uid`` returns what the chain says, and nothing for a namespace that it lacks.
+    ``namespace_uid`` returns a namespace's uid on the chain; empty for a namespace that the chain lacks.
     """
 
     def __init__(self, table: TaskObjects, store: ObjectStore, namespace_uid: Callable[[str], str]) -> None:

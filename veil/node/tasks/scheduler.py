@@ -20,7 +20,7 @@ from veil.types import Clock, Obj, Random
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TaskHome:
-    """Holds what tasks use of their home node."""
+    """Holds the home node's parts and functions that the scheduler of tasks uses."""
 
     table: TaskObjects
     store: ObjectStore

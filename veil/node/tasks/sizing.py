@@ -24,11 +24,11 @@ class _PoolUse:
     """When each slot was last needed, or first seen."""
     full_since_s: float = math.inf
     shrunk_generation: int = 0
-    """The generation that a write of fewer slots was to replace. It may still do so after that write has timed out."""
+    """The pool's generation when the node last tried to shrink it. That write may still take effect after it has timed out."""
 
 
 class PoolSizing:
-    """Writes the number of slots. ``acts`` says whether this node runs a namespace's tasks; ``apply`` is the writer's."""
+    """Writes the number of slots. ``acts`` says whether this node runs a namespace's tasks; ``apply`` writes to the chain."""
 
     def __init__(
         self, queues: TaskQueues, clock: Clock, *, acts: Callable[[str], bool], apply: Callable[[Admitted, Obj], Awaitable[Obj]]

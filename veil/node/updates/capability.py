@@ -16,7 +16,7 @@ FETCH_S, DEPOSITS_S, DEPOSITS_REST_S, SWEEP_S = 1.0, 30.0, 1.0, 60.0
 
 
 class UpdatesCapability(Capability):
-    """Plays the three roles: home node, committee member and holder."""
+    """Gives keys to changed objects as a home node, keeps them as a committee member, and fetches them as a replica's holder."""
 
     def __init__(self, node: CoreParts) -> None:
         self._updated, self._keeper = node.work.updated_objects, DepositKeeper(node)

@@ -1,4 +1,8 @@
-"""A home node gives a holder the keys to what its template names, and leaves them with the committee for when it is off."""
+"""A home node gives a holder the keys to the ConfigMaps and Secrets that its template names.
+
+For the time when it is off, it leaves a *deposit* with each committee member: these keys encrypted, and one share of the key that
+opens them.
+"""
 
 import asyncio
 import logging

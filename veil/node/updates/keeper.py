@@ -1,6 +1,7 @@
-"""A committee member keeps a share for each template whose objects have changed, and gives it out while no home node is alive.
+"""A committee member keeps a deposit for each template with changed objects, and serves it while no home node is alive.
 
-Otherwise a replica that moves during an outage would start with the values that were sealed into its template.
+A *deposit* has the encrypted keys to these objects, and one share of the key that opens them. Without it, a replica that moves
+during an outage would start with the values that were sealed into its template.
 """
 
 import asyncio

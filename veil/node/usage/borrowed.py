@@ -1,7 +1,7 @@
 """Fetches the lenders' statements, and accepts as much of them as is plausible.
 
-A lender reports each moment once, and none of the future. For no time does its machine count for more than the whole namespace
-asked for then. The rest is kept apart as disputed.
+A *statement* lists the hours that one machine has lent to this organisation. A lender reports each moment once, and none of the
+future. At any time, its machine counts for at most what the whole namespace asked for then. The rest is kept apart as disputed.
 """
 
 import asyncio
@@ -31,7 +31,7 @@ FETCH_S = 5.0
 
 STATEMENT_MAX_BYTES = 256 * 1024
 ROUNDING = 1.001
-"""By this factor a line may exceed the possible: it is the difference of two large totals."""
+"""By this factor a statement's line may exceed what the namespace asked for. A line is the difference of two large totals."""
 
 
 class BorrowedHours:

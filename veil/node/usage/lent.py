@@ -85,7 +85,7 @@ class LentHours:
         return self._placement.permit(binding.key) != "end"
 
     def _meter_of(self, key: ReplicaKey) -> UsageMeter | None:
-        """Returns None for the organisation's own work."""
+        """Returns the meter under which the replica's hours are counted; None for the organisation's own work."""
         if self._state.viewpoint.owns(key.object_id) or self._placement.is_outlived(key.object_id):
             return None
         borrower, own = self._state.guests.organisation(key.object_id), self._state.projection.node(self._peer)

@@ -1,4 +1,7 @@
-"""Notes what the organisation's namespaces ask for, from the chain and their own sealed figures. No lender has a say in it."""
+"""Notes what the organisation's namespaces ask for, from the chain and their own sealed figures. No lender has a say in it.
+
+An *order* is the size and the number of one template's replicas. A namespace's *peak* is the most that it has ordered in an hour.
+"""
 
 import asyncio
 import logging

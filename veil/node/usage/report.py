@@ -1,4 +1,8 @@
-"""Joins the records of an organisation's machines into one row for each side and partner. Pure."""
+"""Joins the records of an organisation's machines into one row for each side and partner. Pure.
+
+The *side* is lent, borrowed or disputed, and the *partner* is the other organisation. A *meter* counts the hours of one side,
+partner, machine and namespace.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
@@ -49,7 +53,10 @@ def rows_of(records: Iterable[Record], step_count: int, names: Mapping[str, str]
 
 
 def _join_records(records: Iterable[Record]) -> Record:
-    """Several home nodes have copies of one meter. The fullest counts, and what one of them has accepted is not disputed."""
+    """Merges the machines' records into one.
+
+    Several home nodes have copies of one meter. The fullest counts, and what one of them has accepted is not disputed.
+    """
     joined: Record = defaultdict(Amounts)
     for record in records:
         for (meter, step), hours in record.items():
