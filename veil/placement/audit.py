@@ -67,7 +67,7 @@ class Result:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Evidence:
-    """Holds what was found of one placement, and which nodes gave it."""
+    """Holds the records that were collected about one placement, and which nodes supplied them."""
 
     row: LogRow
     index: int
@@ -111,7 +111,7 @@ class Report:
 
 @dataclass(slots=True)
 class _Case:
-    """Holds what the checks have read so far; a later check that needs what is not there says nothing."""
+    """Holds what the checks have verified so far. A later check gives no result if a field that it needs is not set."""
 
     local: Local
     evidence: Evidence
@@ -231,7 +231,10 @@ def _check_leaf(case: _Case) -> Result | None:
 
 
 def _check_takeover(case: _Case) -> Result | None:
-    """Checks that the replica took a place that its node had, and that was left to it. That placement has an audit of its own."""
+    """Checks that the replica took over a place that its node had, and that its workload was entitled to that place.
+
+    The earlier placement, which made the place, has an audit of its own.
+    """
     signed, leaf, local = case.evidence.takeover, case.leaf, case.local
     if signed is None or leaf is None:
         return None

@@ -48,7 +48,11 @@ log = logging.getLogger(__name__)
 
 
 class Core:
-    """Drives all roles by ``receive``, ``look_again`` (time or the view has moved) and the ``on_…`` of finished effects."""
+    """Drives all roles of one node.
+
+    Call ``receive`` with a message, ``look_again`` when time or the view has moved, and the matching ``on_…`` method when an
+    effect has finished.
+    """
 
     def __init__(
         self,

@@ -1,4 +1,4 @@
-"""Finds out whether this node may be on the wrong side of a partition: the committee can decide there, and not here.
+"""Finds out whether this node is *cut off*: the committee may be deciding on the other side of a partition, and not here.
 
 A majority of the committee decides a placement, so at most one side can. Only members that answer count: SWIM needs other nodes'
 reports to declare a node dead, and an isolated node gets none.

@@ -1,7 +1,7 @@
 """Defines the effects that a round's state machines return: all that leaves this process or takes time.
 
-A machine is given values and gives back a list of these, to be begun in order. What was journalled before a machine returned
-is durable before its first effect is begun, so that no promise leaves the node that a crash could make it forget.
+A state machine takes values and returns a list of effects, which the service starts in order. What the machine has journalled is
+durable before its first effect starts, so the node sends no promise that a crash could make it forget.
 """
 
 from collections.abc import Sequence
@@ -26,7 +26,7 @@ PADS = "pads/1"
 ROUND_BUNDLE = "round/2"
 PENDING_BUNDLE = "pending/2"
 BUNDLED = {ROUND: ROUND_BUNDLE, PENDING: PENDING_BUNDLE}
-"""The protocols that carry several messages of these in one request."""
+"""Maps a protocol for single messages to the one that carries several of them in one request."""
 
 REFETCH_S = 0.5
 """How long to wait between two attempts to get a content that no reachable node had."""
@@ -34,7 +34,7 @@ REFETCH_S = 0.5
 
 @dataclass(frozen=True, slots=True)
 class Send:
-    """Sends one message, one way; lost ones are sent again within ``deadline_s`` (receivers take repetitions)."""
+    """Sends one message, one way. A lost one is sent again within ``deadline_s``, so receivers tolerate repetitions."""
 
     peer: PeerId
     message: Signed
@@ -150,7 +150,10 @@ class Append:
 
 @dataclass(frozen=True, slots=True)
 class TakeTurn:
-    """Has the registry keep the log of ``shard`` for this node alone for a while (:meth:`Core.on_turn` says from when on)."""
+    """Asks the registry for a *turn*: a time in which only this node appends to the log of ``shard``.
+
+    :meth:`Core.on_turn` reports when it begins.
+    """
 
     shard: Shard
 
@@ -182,7 +185,7 @@ class Keep:
 
 @dataclass(frozen=True, slots=True)
 class KeepLeaf:
-    """Keeps what a leaf of the log stands for, and which nodes signed it before, as long as its round's transcript."""
+    """Keeps a leaf's contents with the proof of its append, or with its signatures, for as long as its round's transcript."""
 
     bound: AnyBound
 

@@ -1,6 +1,6 @@
 """Defines the types which prove that the gate has admitted a node. All that a home node gives to a host takes one of them.
 
-To make one takes :data:`ADMITTED`, which ruff lets only :mod:`veil.placement.gate.holders` import.
+Their constructors need :data:`ADMITTED`, which ruff lets only :mod:`veil.placement.gate.holders` import.
 """
 
 from dataclasses import dataclass

@@ -43,7 +43,7 @@ class Local:
     is_left_alone: Callable[[], bool] = lambda: False
     """True if the cluster's only other node is silent, and can decide nothing without this one."""
     epoch: EpochParts | None = None
-    """The key epoch that new rounds are of."""
+    """The key epoch in which new rounds are opened."""
     last_epoch: EpochParts | None = None
     """The epoch before, for as long as rounds that were begun in it may go on."""
     next_epoch: Callable[[], EpochParts | None] = lambda: None
@@ -77,14 +77,14 @@ class Local:
         return self.identity.peer_id
 
     def parts_of(self, epoch: int) -> EpochParts | None:
-        """Returns the parts of ``epoch`` if it is the present one, or the previous one whose rounds may still finish."""
+        """Returns the EpochParts of ``epoch`` if it is the present one, or the previous one whose rounds may still finish."""
         for parts in (self.epoch, self.last_epoch):
             if parts is not None and parts.key_epoch.epoch == epoch:
                 return parts
         return None
 
     def parts_including_next(self, epoch: int) -> EpochParts | None:
-        """Returns the parts of ``epoch`` if it is the previous, present or next one. The next one decides no rounds yet."""
+        """Returns the EpochParts of ``epoch`` if it is the previous, present or next one. The next one decides no rounds yet."""
         upcoming = self.next_epoch()
         is_next = upcoming is not None and upcoming.key_epoch.epoch == epoch
         return self.parts_of(epoch) or (upcoming if is_next else None)
@@ -118,7 +118,10 @@ class Local:
         return (node := self.view.nodes().by_peer.get(peer)) is not None and node.is_small
 
     def is_gone(self, peer: PeerId) -> bool:
-        """True if ``peer`` stands aside, or is another node that the mesh calls gone and that answers no probe."""
+        """True if ``peer`` stands aside, or is another node that the mesh calls gone and that answers no probe.
+
+        A node *stands aside* by saying that it only keeps its replicas (:mod:`veil.mesh.aside`).
+        """
         return self.liveness.stands_aside(peer) or (peer != self.peer and self.liveness.gone(peer) and self.probes_confirm(peer))
 
     def seems_gone(self, peer: PeerId) -> bool:
@@ -136,7 +139,7 @@ class Local:
         return term == present or (term < present and self.term_age_s() <= self.settings.round_s)
 
     def acting_for(self, shard: Shard) -> list[PeerId]:
-        """Returns the node that acts for the shard as seen from here, if any does."""
+        """Returns the shard's acting coordinator, which is its highest rank that is not gone, as a list of at most one node."""
         term = self.ranking.term()
         return [peer for peer in self.ranking.coordinators(shard, term) if not self.is_gone(peer)][:1]
 
@@ -154,18 +157,18 @@ class Local:
         return is_unable
 
     def term_age_s(self) -> float:
-        """Returns how long ago this node first saw the present term. Its machines call it at every turn."""
+        """Returns how long ago this node first saw the present term. The core calls it at every tick, to notice a new one."""
         term = self.ranking.term()
         if self._term is None or self._term[0] != term:
             self._term = term, self.now()
         return self.now() - self._term[1]
 
     def now(self) -> float:
-        """Returns seconds that never go back."""
+        """Returns the monotonic time in seconds."""
         return self.clock.monotonic_s()
 
     def wall_s(self) -> int:
-        """Returns unix seconds, for what others will read."""
+        """Returns the Unix time in seconds, for times that other nodes will read."""
         return int(self.clock.now_s())
 
     def latest_end_s(self) -> int:

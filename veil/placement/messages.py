@@ -98,7 +98,7 @@ Passable = Open | Commit | Inputs | Telemetry | ReleaseRequest | Release | Seale
 """What a committee member passes on for other nodes."""
 
 COVER_ROUND = RoundId(bytes(16))
-"""The round of telemetry that is sent only to be seen on the wire."""
+"""The round ID of cover traffic: telemetry that no round uses, sent so that the wire does not show who is a candidate."""
 
 
 def open_any(sender: PeerId, payload: bytes, cluster: ClusterId) -> tuple[Message, Signed]:
@@ -118,7 +118,10 @@ def open_passed(passed: Passed, cluster: ClusterId) -> Passable:
 
 
 def read_opening(signed: Signed, cluster: ClusterId, *, by: PeerId | None = None) -> Open:
-    """Returns an opening of either form, under the name that its contents give it. Raises SignatureInvalid, WireInvalid."""
+    """Returns the Open or DrawnOpen in ``signed``. Raises SignatureInvalid, WireInvalid.
+
+    A DrawnOpen's round ID must be the one that follows from its contents and its signer.
+    """
     message = _read(signed, cluster)
     if not isinstance(message, Open) or by not in (None, signed.signer):
         raise WireInvalid("the opening is missing, or comes from another node")
@@ -135,7 +138,7 @@ def _read(signed: Signed, cluster: ClusterId) -> Message:
 def read_commits(local: Local, opened: Open, inputs: Inputs) -> dict[PeerId, Digest]:
     """Returns the commits by candidate.
 
-    Raises SignatureInvalid or WireInvalid for a forged one, a stranger's, or a wrong order.
+    Raises SignatureInvalid or WireInvalid if a commit is forged, of another round, not a candidate's, repeated or out of order.
     """
     position = {PeerId(peer): index for index, peer in enumerate(opened.candidates)}
     commits: dict[PeerId, Digest] = {}

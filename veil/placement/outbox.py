@@ -24,7 +24,7 @@ ATTEMPT_S = 2.0
 """How long one attempt may take."""
 
 PACE = BatchPace(items_max=BUNDLE_MAX, patience_s=0.1)
-"""The patience is a tenth of the shortest time limit of a round's steps."""
+"""How messages are batched. ``patience_s`` is a tenth of the shortest time limit of a round's steps."""
 
 
 class Outbox:

@@ -42,7 +42,7 @@ POLL_S = 0.1
 
 
 class PadWork:
-    """Carries out the effects that concern pads; ``perform`` begins what follows from a result."""
+    """Carries out the effects that concern pads. ``perform`` starts the effects that follow from their results."""
 
     def __init__(self, mesh: Mesh, core: Core, perform: Callable[[Effects], None]) -> None:
         self._mesh = mesh
@@ -63,7 +63,7 @@ class PadWork:
                 await self._drop(effect.digest)
 
     async def take(self, epoch: Epoch) -> ProvenPad:
-        """Returns a pad for a demand; that takes some seconds after a start, and where many are used at once."""
+        """Returns a pad for a demand. It may wait some seconds for one: after the node's start, or if many are used at once."""
         until_s = self._local.now() + TAKE_S
         while True:
             if (pad := self._core.own_pads.take_proven(epoch)) is not None:

@@ -101,7 +101,10 @@ class ClusterView(Protocol):
         ...
 
     def life(self, object_id: ObjectId) -> bytes:
-        """Returns the name of the present life of the object's namespace (:mod:`veil.store.name_reuse`)."""
+        """Returns the name of the present life of the object's namespace (:mod:`veil.store.name_reuse`).
+
+        A *life* lasts from a namespace's creation to its deletion.
+        """
         ...
 
     def shows_replicas(self, peer: PeerId, object_id: ObjectId) -> bool:
@@ -115,7 +118,7 @@ class ClusterView(Protocol):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class EpochParts:
-    """Holds one key epoch as working parts; ``evaluator`` and ``decryptor`` only on committee members."""
+    """Holds a key epoch and the objects that compute with its keys. Only committee members have an evaluator and a decryptor."""
 
     key_epoch: KeyEpoch
     encryptor: Encryptor
@@ -127,27 +130,27 @@ class EpochParts:
 
 
 class SpentRounds(Protocol):
-    """Records the released decryptions in the journal."""
+    """Records in the journal the *spent* rounds: those for which this member releases a partial decryption."""
 
     def spend(self, spent: SpentRound) -> bool:
         """Records a round as spent, durably once it returns.
 
-        False when the round was spent on anything else; one member more is the same, once.
+        Returns False if the round was spent on anything else. A quorum with one member more counts as the same, but only once.
         """
         ...
 
     def is_spent(self, round: RoundId) -> bool: ...
 
     def decisions(self, epoch: Epoch, candidate: PeerId) -> int:
-        """Returns rounds of ``epoch`` that were spent with ``candidate`` in them."""
+        """Returns how many rounds of ``epoch`` were spent with ``candidate`` in them."""
         ...
 
     def of_namespace(self, epoch: Epoch, namespace: NamespaceId) -> int:
-        """Returns rounds of ``epoch`` that were spent for workloads of ``namespace`` (16 bytes)."""
+        """Returns how many rounds of ``epoch`` were spent for workloads of ``namespace`` (16 bytes)."""
         ...
 
     def decided_since(self, object_id: ObjectId, at_s: int) -> int:
-        """Returns rounds of a workload that were spent at ``at_s`` (Unix seconds) or later."""
+        """Returns how many rounds of a workload were spent at ``at_s`` (Unix seconds) or later."""
         ...
 
     def used_by(self, telemetry: Digest) -> tuple[PeerId, RoundId] | None:
@@ -158,7 +161,10 @@ class SpentRounds(Protocol):
 
 
 class AskedTable(Protocol):
-    """Records in the journal how many replicas of each ``payer`` (16 bytes) were decided about of late."""
+    """Records in the journal how many replicas of each ``payer`` were the subject of recent decisions.
+
+    A ``payer`` (16 bytes) names an hourly allowance (:mod:`veil.placement.committee.allowance`).
+    """
 
     def allows(self, payer: bytes, replicas: Sequence[ReplicaKey], per_hour: int, now_s: int, marks: int | None = None) -> bool:
         """True if these replicas of one workload may be decided about, with so many ``marks`` where they are sealed."""
@@ -182,8 +188,8 @@ class SignedLeafRecord(Protocol):
     ) -> bool:
         """Records the leaves as signed, durably once it returns.
 
-        False when another leaf was signed in ``term`` for one of these replicas, and is not among those whose holders are given
-        up (``instead_of``); then none is. What was signed for the ``vacant`` replicas counts no more.
+        It records none and returns False if another leaf was signed in ``term`` for one of these replicas. Two kinds of earlier
+        leaf do not count: those in ``instead_of``, whose holders are given up, and those of the ``vacant`` replicas.
         """
         ...
 
@@ -276,7 +282,7 @@ class CapacityPort(Protocol):
         ...
 
     def confirm(self, key: ReplicaKey) -> None:
-        """Makes a reservation last: it has no TTL any more."""
+        """Removes a reservation's TTL, so that it lasts until it is released."""
         ...
 
     def restore(self, key: ReplicaKey, figures: Figures, ttl_s: float | None = None) -> None:

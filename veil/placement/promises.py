@@ -15,7 +15,10 @@ OrganisationOf = Callable[[PeerId], Address | None]
 
 
 def organisation_in(projection: Projection, peer: PeerId) -> Address | None:
-    """Returns the organisation as whose node the registry admits or admitted ``peer``. Any account can register a node."""
+    """Returns the organisation of ``peer`` if the registry admits or once admitted that node; None otherwise.
+
+    Being registered is not enough, because any account can register a node.
+    """
     row = projection.node(peer)
     if row is None or not row.proven:
         return None
@@ -65,7 +68,9 @@ class DecisionLimit(NamedTuple):
 
 
 def nearest_limit(epoch: KeyEpoch, policy: ClusterPolicy, *, padded: bool, used: int = 0, most_of_one: int = 0) -> DecisionLimit:
-    """Returns the limit that leaves the fewest decisions, after ``used`` in all and ``most_of_one`` with one candidate.
+    """Returns the limit that leaves the fewest decisions.
+
+    ``used`` counts all decisions so far, and ``most_of_one`` those of the candidate that was in the most.
 
     While all nodes fit into one circuit every round counts for each of them, so a candidate's limit is the whole cluster's.
     """

@@ -86,7 +86,7 @@ Ten ticks a second cost 0.7 % of a core. New blocks and renewals do not count as
 """
 
 FAILED_TURN_MAX_S = 2.0
-"""The longest pause after a turn that failed: leases are renewed in turns."""
+"""The longest pause after a tick that failed. It is short, because leases are renewed in ticks."""
 
 EVALUATOR_FIRST_S = 0.002
 """How long a result waits when another evaluation is due, so that the evaluator gets its next inputs first."""
@@ -213,7 +213,7 @@ class PlacementService:
     # what the node tells and asks
 
     def set_epoch(self, parts: EpochParts | None, last: EpochParts | None = None) -> None:
-        """Opens rounds with ``parts`` from now on (None: with none), and ends those that were begun with ``last``."""
+        """Sets the key epoch for new rounds; with None, none is opened. Rounds that were begun with ``last`` may still finish."""
         self._local.epoch, self._local.last_epoch = parts, last
         self._view_changed()
 
@@ -324,7 +324,7 @@ class PlacementService:
         self._perform(self._core.holdings.evict(key, at_once=False))
 
     def kept_places(self) -> list[tuple[ObjectId, Figures]]:
-        """Returns the room that is kept for successors, with their workloads."""
+        """Returns the room that ended replicas have left for successors: the workload that gets each place, and its size."""
         return self._core.candidate.vacancies.kept_places()
 
     @property

@@ -22,7 +22,7 @@ ROUNDS_AT_ONCE = 2
 WAIT_SHARE = 0.5
 """The share of ``release_s`` that a round may wait for the evaluations before it.
 
-The rest is for its own, for estimates that are wrong, and for coordinators that come later and whose turn is earlier.
+The rest is for its own evaluation, for wrong estimates, and for rounds that arrive later but whose coordinator's turn is earlier.
 """
 
 ROUNDS_HELD_MAX = 64
@@ -70,9 +70,9 @@ class PlacementSettings:
     """Holds the settings of placement; all times are in seconds."""
 
     renew_s: float
-    """A winner renews each binding this often. Missing seven or five in a row is no accident."""
+    """A winner renews each binding this often. A lease spans several renewals, so missing all of them is no accident."""
     lease_s: float
-    """Silence after which a binding is no longer counted on; also how long a new coordinator listens."""
+    """How long a holder may be silent before others stop relying on its binding; also how long a new coordinator listens."""
     reserve_s: float
     """How long capacity stays reserved between Accept and the append that must follow."""
     gather_s: float
@@ -85,9 +85,9 @@ class PlacementSettings:
     Members evaluate nothing that they could not release within it.
     """
     check_s: float
-    """How long a coordinator waits on for the member that checks, once enough have answered to decrypt.
+    """How long a coordinator still waits for one more member, who checks the result, once enough have answered to decrypt.
 
-    That is the time of its evaluation, had it begun last.
+    That is the time of one evaluation, in case that member began last.
     """
     telemetry_s: float
     """How long a member waits for telemetry that was committed, or for its own view to catch up."""
@@ -104,7 +104,7 @@ class PlacementSettings:
     bound_retry_s: float
     """How long to wait between two Bound messages to a winner that was not heard yet."""
     stand_in_s: float
-    """How long the ranks above must be gone before a stand-in acts; again for each rank."""
+    """How long the ranks above a stand-in must be gone before it acts. It waits this long for each rank above it."""
     backoff_min_s: float
     """How long to wait after a round that placed nothing; doubled each time, because each try costs budget."""
     backoff_max_s: float
@@ -137,7 +137,7 @@ class PlacementSettings:
 
     @property
     def holder_silent_s(self) -> float:
-        """Returns the silence after which members count a holder off: no later than its coordinator does."""
+        """Returns after how long a silence members stop counting a node as the holder: no later than its coordinator does."""
         return self.lease_s - self.renew_s
 
     def __post_init__(self) -> None:

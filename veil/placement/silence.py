@@ -1,6 +1,6 @@
 """Remembers in which rounds a committee member was shown to be silent.
 
-It takes the statements of as many members as decrypt, so at least one of them is honest and has asked that member itself
+That needs the signed statements of a threshold of members, so at least one of them is honest and has asked that member itself
 (:mod:`veil.placement.committee.relays`).
 
 A member waits for half of ``release_s`` before it signs, and its statement holds for one round. A member that returns later

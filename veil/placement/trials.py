@@ -29,7 +29,7 @@ class _AnswerRecord:
 
 
 class TrialAnswers:
-    """Holds the answers to the trials that this node coordinates, or whose home it is."""
+    """Holds the answers to the trials for which this node is a coordinator or a home node."""
 
     def __init__(self, local: Local, reports: ReportPort) -> None:
         self.local = local

@@ -12,7 +12,7 @@ turns, so more nodes give a liar no more of that.
 - A member admits as many rounds at once as stay undecided for at most half of ``release_s``. With a silent member, rounds wait it
   out side by side, at the full rate.
 - A round counts against the others for three times as long as those of other organisations take. Of an organisation's rounds out
-  of turn, only the first counts, and they never take all of several places.
+  of turn, only the first counts. Where several rounds are admitted at once, one organisation never keeps all others out.
 """
 
 from collections import Counter
@@ -61,7 +61,7 @@ class Admissions:
         self._turns: Turns[PeerId] = Turns()
         self._organisations: Turns[Address] = Turns()
         self._out_of_turn: set[Address] = set()
-        """The organisations whose last round lacked this member's admission. One such round is a race with the other members."""
+        """The organisations whose last round lacked this member's admission. A single one may be a race between members."""
         self._at_once = 1
 
     def on_queue(self, sender: PeerId, report: RoundQueue) -> Effects:
@@ -149,7 +149,7 @@ class Admissions:
         return self._organisations.order(waiting, lambda peer: self._queues[peer].organisation)
 
     def _is_full_for(self, organisation: Address) -> bool:
-        """True if ``organisation`` has to wait. Where there are several places, one other organisation never takes them all."""
+        """True if ``organisation`` has to wait. If several rounds may run at once, one other organisation cannot block it."""
         loads = self._loads()
         is_one_other = self._at_once > 1 and len(loads) == 1 and organisation not in loads
         return loads.total() >= self._at_once and not is_one_other

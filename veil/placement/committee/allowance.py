@@ -1,7 +1,7 @@
 """Limits for how many replicas an organisation may ask strangers' nodes. Each member counts what it decrypts itself.
 
-Namespaces and accounts cost nothing to make, so neither has an allowance of its own. Shares hide the load by themselves: they
-have only a cap that protects the keys.
+Namespaces and accounts cost nothing to make, so neither has an allowance of its own. A node that lends a fixed share hides its
+owner's load by itself, so rounds that ask such nodes and no strangers have only a cap that protects the keys.
 """
 
 from collections.abc import Sequence
@@ -16,7 +16,7 @@ from veil.wire.codec import sha256
 from veil.wire.placement.rounds import Open
 
 SHARES_PER_HOUR = 1000
-"""How many replicas of an organisation the shares of others are asked about in an hour. A million decisions then last 40 days."""
+"""For how many replicas an hour an organisation may ask others' lent shares. A million decisions then last 40 days."""
 
 
 def payer_of(view: ClusterView, object_id: ObjectId) -> bytes:

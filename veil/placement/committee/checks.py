@@ -1,8 +1,8 @@
 """Lists what a committee member checks before it releases its partial decryption, in one small function each.
 
 There is no decryption oracle: a result is decrypted because of what these found, never because a node asked. An objection with
-``wait`` may be this member's own view lagging behind, or a message under way; the member looks again until its patience ends.
-Everything is checked against this node's own view of the chain, nothing against what the coordinator says.
+``wait`` may only mean that this member's view lags, or that a message is under way; the member then checks again for up to
+``telemetry_s``. Everything is checked against this node's own view of the chain, nothing against what the coordinator says.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -279,7 +279,7 @@ def company_is_left(case: Case) -> Objection | None:
 
 
 def company_answers(case: Case) -> Objection | None:
-    """Objects if so many strangers that are not gone have committed nothing that the round asks a few alone."""
+    """Objects if too many of the strangers that are not gone have sent no commitment: the round would single out the rest."""
     local = case.local
     alive = [peer for peer in map(PeerId, case.open.candidates) if peer in case.commits or not local.is_gone(peer)]
     if len(alive) == len(case.commits) or not compatibility.FIRST_HAND.is_in(local.view.policy().least_version):
@@ -330,7 +330,8 @@ def refusals_are_private(case: Case) -> Objection | None:
 def silence_is_heard(case: Case) -> Objection | None:
     """Objects unless each candidate without a commitment did not answer this member either.
 
-    The coordinator waits twice as long as counts here, so that what this member passes on still reaches it.
+    Only an answer within a quarter of ``commit_s`` counts. The coordinator waits twice as long, so that what this member passes
+    on still reaches it.
     """
     absent = tuple(peer for peer in map(PeerId, case.open.candidates) if peer not in case.commits)
     if not absent:

@@ -1,9 +1,9 @@
 """A committee member holds shares of content keys, and gives them to the node that a round chose.
 
-The member finds the winner by combining the partial decryptions itself. Each partial is signed by a member that checked the
-round, and names that round's transcript. So a coordinator cannot use one workload's decision to get another's resources. Where
-marks are sealed, the member sees only the parts of the winner's mark. Any number of nodes may be marked, so it limits how many it
-serves in a round.
+A *content key* opens one sealed part of a workload: its exact resources, or its template. The member finds the winner by
+combining the partial decryptions itself. Each partial is signed by a member that checked the round, and names that round's
+transcript. So a coordinator cannot use one workload's decision to get another's resources. Where marks are sealed, the member
+sees only the parts of the winner's mark. Any number of nodes may be marked, so it limits how many it serves in a round.
 
 A takeover needs no decision (:mod:`veil.placement.log.takeovers`). A member lets each place serve one replica.
 
@@ -264,7 +264,8 @@ class KeyKeeper:
 def _share_in(plaintext: bytes, part: SealedPart, epoch: KeyEpoch, life: bytes) -> bytes:
     """Returns the share in a box of ``part``. Raises Untrusted for anything else.
 
-    The owner chooses the box. It may have copied another object's share, or this node's mark or share of the epoch's key.
+    A *box* is a ciphertext that is sealed to this member, and the workload's owner chooses it. The owner may have copied in a box
+    with another object's share, with this node's mark, or with its share of the epoch's key.
     """
     if not plaintext.startswith(share_label(part.object_id, part.piece, life, always=epoch.seals_marks)):
         raise Untrusted("the box was not made for this object and piece, in this life of its namespace")

@@ -26,7 +26,7 @@ ADOPTION_S = 600.0
 
 
 class Endorser:
-    """Remembers this member's grounds, and signs."""
+    """Remembers to which nodes this member has granted replicas, and which older leaves it may endorse. Signs endorsements."""
 
     def __init__(self, local: Local) -> None:
         self.local = local

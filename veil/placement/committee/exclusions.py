@@ -33,9 +33,9 @@ class EarlierRound:
     held: Mapping[PeerId, Digest]
     """Digests of the telemetry of that round which has come here."""
     named: frozenset[PeerId]
-    """The candidates that this member blamed when it withheld its part."""
+    """The candidates that this member blamed when it withheld its partial."""
     released: bool
-    """True if this member gave its part, or nothing about the round kept it from that.
+    """True if this member released its partial, or withheld it only because it was busy or the coordinator had stopped waiting.
 
     Then the coordinator had to ask it for the keys of each offer.
     """

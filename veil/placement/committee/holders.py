@@ -45,22 +45,22 @@ LISTEN_RENEWALS = 3
 """For how many ``renew_s`` a member that has just started waits for nodes that do not answer its probes."""
 
 JUDGED_AGAIN_MAX = 64
-"""How many older claims without a ground are judged again with one announcement, so that false ones cost little."""
+"""How many claims that this member could not endorse yet are judged again per announcement, so that false ones cost little."""
 
 
 @dataclass(slots=True)
 class _Holder:
-    """Holds what one node has announced: its claims by name."""
+    """Holds what one node has announced: its claims, each under the name that :func:`name_of` gives it."""
 
     claims: dict[bytes, ReplicaClaim] = field(default_factory=dict)
     heard_s: float = float("-inf")
     unjudged: set[bytes] = field(default_factory=set)
-    """The proofs that may be of single runs, and that this node's view did not confirm yet."""
+    """The names of the claims that may be to replicas which run at most once, and that this member has not confirmed yet."""
     signatures: dict[Leaf, bytes] = field(default_factory=dict)
     """This member's endorsements of the claims."""
     by_leaf: dict[Leaf, ReplicaClaim] = field(default_factory=dict)
     unsigned: dict[Leaf, None] = field(default_factory=dict)
-    """The claims for which this member has no ground yet, in the order in which they are judged again."""
+    """The claims that this member has no ground to endorse yet, in the order in which they are judged again."""
     awaited: set[Leaf] = field(default_factory=set)
     """The unsigned claims that this member has granted: their replicas wait to start."""
     unsent: list[Leaf] = field(default_factory=list)

@@ -1,4 +1,4 @@
-"""A committee member holds telemetry, evaluates, checks, journals, and only then releases its part of a decision.
+"""A committee member holds telemetry, evaluates, checks, journals, and only then releases its partial decryption.
 
 It decrypts nothing but what it evaluated itself from inputs that it holds itself, so a request can at most make it do work.
 Telemetry never leaves it. What a member has released for a round is journalled first; a member that lost its journal must
@@ -88,7 +88,7 @@ class CommitteeMember:
         self._pad_names: dict[tuple[PeerId, RoundId], Digest] = {}
         """The pads under which telemetry came, by name."""
         self._unread = BoundedDict[tuple[PeerId, RoundId], tuple[Telemetry, Signed]](TELEMETRY_PASSED_MAX)
-        """Differences under pads that are not here yet."""
+        """Telemetry that cannot be read yet: it came as a difference from a pad that this member does not hold yet."""
         self._first_uses = BoundedDict[Digest, tuple[PeerId, RoundId]](DIGESTS_REMEMBERED_MAX)
         self._requests: OrderedDict[RoundId, Request] = OrderedDict()
         self._signed_telemetry = BoundedDict[tuple[PeerId, RoundId], Signed](TELEMETRY_PASSED_MAX)
@@ -271,7 +271,7 @@ class CommitteeMember:
         return self._evaluate_next()
 
     def on_evaluated(self, round: RoundId, result: bytes | None) -> Effects:
-        """Releases this member's part after an evaluation; ``result`` is None when the evaluator failed."""
+        """Releases this member's partial after an evaluation; ``result`` is None when the evaluator failed."""
         effects, entry = self.on_evaluator_free(round), self._requests.get(round)
         if entry is None or entry.state is RequestState.ANSWERED:
             return effects

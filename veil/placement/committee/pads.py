@@ -74,7 +74,7 @@ class CandidateVector(NamedTuple):
 
 
 class MissingPad(NamedTuple):
-    """Says that a difference came under a pad that is not held here yet."""
+    """Says that telemetry came as a difference from a pad that is not held here yet, and names that pad's batch."""
 
     batch: Digest
 
@@ -102,7 +102,10 @@ class HeldPads:
         self._checked_s: dict[PeerId, deque[float]] = {}
 
     def on_question(self, sender: PeerId, question: PadsQuestion) -> tuple[PadsAnswer | PadsVouched, Effects]:
-        """Tells a node whether its batch is held, with a voucher where demands need one; fetches a batch that is not held."""
+        """Tells a node whether its batch is held, with a voucher where demands need one; fetches a batch that is not held.
+
+        A *voucher* is this member's signature under the maker and the Merkle root of the batch's pads.
+        """
         batch, parts = Digest(question.batch), self.local.parts_including_next(question.epoch)
         vouches, is_held = parts is not None and parts.encryptor.pads_demands, self._store.has(sender, batch)
         effects = [] if is_held else self.look_for(sender, question.epoch, batch, in_turn=True)
@@ -120,7 +123,10 @@ class HeldPads:
         return [DropContent(digest) for digest in self._store.put(epoch, self.local.peer, batch, pads)]
 
     def look_for(self, maker: PeerId, epoch: int, batch: Digest, *, in_turn: bool = False) -> Effects:
-        """Fetches a batch that is not held here, at once unless ``in_turn``."""
+        """Fetches a batch that is not held here.
+
+        With ``in_turn`` the fetch waits until fewer than AT_ONCE others count as running.
+        """
         parts, now = self.local.parts_including_next(epoch), self.local.now()
         if parts is None or not parts.encryptor.uses_pads or self.local.peer not in parts.key_epoch.committee:
             return []

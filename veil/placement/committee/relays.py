@@ -1,10 +1,10 @@
 """Committee members see for themselves that another member is silent, so that a round can go on without it.
 
-A decision that only the threshold has decrypted opens to whatever one of them likes. So the coordinator's claim that the other
-members do not answer counts for nothing. Each member that has released its part passes the request on to them, and signs
+If only a threshold of members decrypts a decision, any one of them can choose its result. So the coordinator's claim that the
+other members do not answer counts for nothing. Each member that has released its partial passes the request on to them, and signs
 ``Silent`` only if they do not answer it either.
 
-A member that gets such a request always answers in time, whatever the coordinator has done to it: with its part, with its
+A member that gets such a request always answers in time, whatever the coordinator has done to it: with its partial, with its
 refusal, or with an empty answer while it works. It stays silent only while its evaluator hangs.
 """
 
@@ -40,7 +40,7 @@ class Relays:
         """When each member that waits for this one's answer has passed its request on."""
 
     def on_unanswered(self, sender: PeerId, unanswered: UnansweredRequest) -> Effects:
-        """Passes on a request that this member has released its part for. Raises SignatureInvalid, WireInvalid."""
+        """Passes on a request that this member has released its partial for. Raises SignatureInvalid, WireInvalid."""
         request = open_signed(unanswered.request, self.local.cluster, ReleaseRequest, by=sender)
         opened = read_opening(request.open, self.local.cluster, by=sender)
         round, parts = RoundId(opened.round), self.local.parts_of(opened.epoch)

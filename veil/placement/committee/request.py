@@ -44,11 +44,11 @@ class Request:
     """The result as this member signs it (:mod:`veil.placement.rules.draws`)."""
     answer: Send | None = None
     released: bool = False
-    """True if the answer is this member's part."""
+    """True if the answer is this member's partial decryption."""
     is_excused: bool = False
     """True if nothing was released only because the coordinator no longer waited, or this member was busy."""
     blamed: frozenset[PeerId] = frozenset()
-    """The candidates because of which this member withheld its part."""
+    """The candidates because of which this member withheld its partial."""
     steps_ms: dict[str, int] = field(default_factory=dict)
     """How long it took from the request's beginning to the end of each step."""
 

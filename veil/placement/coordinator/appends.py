@@ -1,9 +1,9 @@
 """Brings accepted leaves into the placement log: one append per shard at a time, however many leaves wait.
 
-The log's sequence is the fence. A leaf is appended at the sequence that follows what the coordinator knew when it opened the
-round; if any node appended meanwhile, what it knew is stale, the leaf is dropped and no node starts anything. An append whose
-answer is lost is neither repeated elsewhere nor given up before the log shows what took its sequence, because the transaction
-may still be on its way.
+The log's sequence numbers keep two coordinators from placing one replica twice. A leaf is appended at the sequence that follows
+what the coordinator knew when it opened the round; if any node appended meanwhile, what it knew is stale, the leaf is dropped and
+no node starts anything. An append whose answer is lost is neither repeated elsewhere nor given up before the log shows what took
+its sequence, because the transaction may still be on its way.
 
 Another node may take every next sequence. Where its appends do not count, the leaves go on to the sequence after it; and a
 coordinator that has lost again and again, to any node, asks the registry for a turn, in which it alone appends.
@@ -210,7 +210,7 @@ class ShardAppends:
         return None
 
     def settle(self) -> Appended | None:
-        """Looks whether the log shows what took the sequence under way: this append, or another node's."""
+        """Ends the append under way once the log has a row at its sequence number. Returns its leaves if that is its own row."""
         flight = self._flight
         if flight is None:
             return None
@@ -226,9 +226,11 @@ class ShardAppends:
         return None
 
     def give_up(self) -> int | None:
-        """Forgets an append in doubt whose reservations are over: should it land yet, it counts as another node's.
+        """Forgets an append whose outcome is unknown, once its reservations are over.
 
-        Returns its sequence.
+        If it still lands, it counts as another node's.
+
+        Returns its sequence number; None if there is no such append.
         """
         flight = self._flight
         if (

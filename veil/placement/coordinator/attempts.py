@@ -104,8 +104,8 @@ def _follow_up(
 ) -> bool:
     """Schedules a follow-up after a decision in which some node fits; False if none can help.
 
-    If all that fit were marked and none got an offer, the optimistic decision is still due: a liar that always fits must not
-    keep it away.
+    If all that fit were marked and none got an offer, the *optimistic* decision, which rounds in favour of fitting, is still due:
+    a liar that always fits must not prevent it.
     """
     exhausted = _is_exhausted(epoch, opened, answers)
     if exhausted and opened.optimistic:

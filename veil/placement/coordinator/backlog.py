@@ -1,8 +1,9 @@
 """Tracks which replicas wait for a place, since when, and when to try again.
 
 Each attempt costs some of the epoch's decryption budget, so attempts that placed nothing are spaced out exponentially, with
-jitter. What can change the outcome (another set of nodes, a new demand or epoch) makes the next attempt due at once. So does
-news of room, as far as the replica has credit (:mod:`veil.placement.coordinator.waiting.credit`).
+jitter. What can change the outcome (another set of nodes, a new demand or epoch) makes the next attempt due at once. So does news
+that a node may have more room, as far as the replica has *credit*, its allowance of further decisions
+(:mod:`veil.placement.coordinator.waiting.credit`).
 """
 
 from collections.abc import Callable, Container, Sequence
@@ -73,7 +74,7 @@ class BacklogEntry:
     search: RoomSearch = field(default_factory=RoomSearch)
     """Which nodes the next attempt asks, where it cannot ask all."""
     reach: RoundReach | None = None
-    """How far the present attempt reaches; None before it begins."""
+    """Which nodes the present attempt may ask (:mod:`veil.placement.rules.reach`); None before it begins."""
     began_at_home: bool = False
     """True if the present attempt has asked the owner's nodes first."""
     limit: RoundFailure | None = None

@@ -162,7 +162,8 @@ class Conditions:
     def show_queue(self, waiting: Sequence[Sequence[ReplicaKey]], queue: CommitteeQueue, *, at_once: bool) -> Effects:
         """Shows now and then how many workloads are ahead of each of ``waiting``.
 
-        A wait of a moment is not worth a message. A certain one is shown ``at_once``, so that the workload soon gets a pool.
+        A short wait is not worth a message. If the wait is certain, the caller sets ``at_once``, so that the workload soon gets a
+        place pool.
         """
         now, settings = self.local.now(), self.local.settings
         if not waiting:

@@ -184,7 +184,7 @@ class Coordinator:
         return effects + self._winners.notify_again(self.shards.is_acting) + self._report_gone() + self._open_rounds()
 
     def _call_roll(self) -> Effects:
-        """Calls the roll for shards in which a replica is wanted, held or to end."""
+        """Asks all nodes what they hold, in the shards where this node still listens and a replica is wanted, held or to end."""
         if not (listening := set(self.shards.listening)):
             return []
         keys = [*(entry.wanted.key for entry in self.backlog.entries()), *self.leases.all(), *self.leases.retiring_keys()]
@@ -356,7 +356,10 @@ class Coordinator:
         return self.pace.allows(len(self._undecided_rounds()))
 
     def _try_to_open(self, group: list[BacklogEntry]) -> Effects | None:
-        """Tries to open one round for all of ``group``, which are replicas of one workload. None if only its turn is missing."""
+        """Tries to open one round for all of ``group``, which are replicas of one workload.
+
+        Returns None if the round lacks only the committee's admission.
+        """
         object_id, generation, _ = group[0].wanted.key
         shard = shard_of(object_id)
         workload = find_workload(self.local.view, object_id)
@@ -687,7 +690,10 @@ class Coordinator:
         return effects
 
     def _postpone(self, group: list[BacklogEntry], reason: str, message: str, tally: Tally = NO_RULES) -> Effects:
-        """Backs off, unless only their reach or a preferred rule of ``tally`` stood between the replicas and further nodes."""
+        """Backs off after an attempt that left ``group`` unplaced, unless other nodes can be asked at once.
+
+        They can if a preferred rule of ``tally`` left them out, or with another reach (:mod:`veil.placement.rules.reach`).
+        """
         if reason == reasons.NO_NODE_FITS and tally.left_out != tally.strict.left_out:
             self.backlog.relax(group)
             return []

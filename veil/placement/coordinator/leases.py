@@ -1,10 +1,10 @@
 """Tracks which node holds which replica, as this node hears it: the lease table of coordinators, stand-ins and home nodes.
 
 A lease lives by renewals. Every renewal carries its proof, so that a node with empty state learns everything from the first
-cadence it hears. Of two holders of one replica the later append wins; the earlier one is told to stop when it next renews.
+renewals that it hears. Of two holders of one replica the later append wins; the earlier one is told to stop when it next renews.
 
 A replica that moves away from a node that is drained is handed over: its holder is told to stop once the later winner could
-start, and the winner is told that it is alone once the holder has said that it stopped, or is over as any lease is.
+start, and the winner is told that it is the only holder once the old one has said that it stopped, or its lease has expired.
 """
 
 from collections.abc import Callable
@@ -68,14 +68,14 @@ class LeaseTable:
         """The leaves of holders that fell silent. They may still run, and learn of their successors only from an append."""
         self._late: list[ReplicaKey] = []
         self._late_until_s = float("-inf")
-        """Until then no other leases than those of ``_late`` can be over."""
+        """Until this time, only the leases of the replicas in ``_late`` can expire."""
         self._signed: dict[ReplicaKey, Signed] = {}
         self._opened: dict[Signed, Renew] = {}
         """The last renewal of each lease: most renewals say the same again."""
         self.repeats = 0
         """How many renewals have only made a lease last longer."""
         self.knows_for: Callable[[Shard, PeerId], bool] = lambda shard, peer: False
-        """True if this node, which does not act, can inform one that acts and has only just begun (:class:`Shards`)."""
+        """True if this stand-in has heard every holder, and the given coordinator has just begun (:meth:`Shards.knows_for`)."""
         self.on_unheld: Callable[[ReplicaKey], None] = lambda key: None
         """Called when a lease ends, or its holder wants to be replaced."""
 
@@ -174,7 +174,10 @@ class LeaseTable:
         return not local.recent_committees() or is_endorsed(local, ReplicaClaim(renew.bound, endorsements))
 
     def reply_uncounted(self, renew: Renew, *, acting: bool) -> RenewReply:
-        """Returns the answer to a claim that does not count. It may yet, unless its replica is unwanted or has another node."""
+        """Returns the answer to a claim that fails :meth:`counts`.
+
+        The claim may count later, so its node is told to stop only if the replica is unwanted or has another node.
+        """
         key = key_of(renew.bound.leaf)
         if not acting or not is_bound(self.local, renew.bound):
             return RenewReply(keep=True)

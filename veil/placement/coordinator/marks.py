@@ -1,7 +1,10 @@
 """A coordinator opens "none fits", hands each candidate its boxes, and collects the marks that candidates show.
 
-It learns which nodes showed a mark. It puts them into an order by a secret of its own: committee members know the lot, and an
-order by the lot would tell them that the nodes before a winner are unmarked.
+"None fits" is the result's last bit. A *box* holds one member's partial decryption of a candidate's mark, sealed to that
+candidate.
+
+The coordinator learns which nodes showed a mark. It orders them by a secret of its own: committee members know the lot, which
+orders the candidates in the circuit, and an order by the lot would tell them that the nodes before a winner are unmarked.
 
 It waits for all answers, or for ``marks_s`` once it has a mark. It never sees the contents of a box.
 """

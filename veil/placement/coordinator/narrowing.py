@@ -48,8 +48,8 @@ def choose_nodes(
     Preferred rules are dropped where they would leave no node or no company. A replica that has data goes to its data.
 
     ``exact`` marks can miss a domain whose nodes are as good as the marked ones. If that domain has too few nodes to be asked
-    alone, follow-up decisions ask all nodes again, and the offers keep the rules. Exposed nodes have had their lot, and get none
-    of these offers.
+    alone, follow-up decisions ask all nodes again, and the offers keep the rules. Exposed nodes (:attr:`Tally.exposed`) had their
+    chance in the first decision, and get none of these offers.
     """
     eligible_peers = eligible_nodes(view, workload.envelope)
     asked = (
@@ -82,7 +82,10 @@ def choose_nodes(
 
 
 def has_data(workload: AnchoredWorkload, entry: BacklogEntry) -> bool:
-    """True if the workload has rules or is a group, and the replica has data. Those come first, in their own rounds."""
+    """True if the replica has data on a node, and its workload keeps replicas apart or is a group.
+
+    Such replicas are placed first, in rounds of their own.
+    """
     return bool(
         (workload.envelope.apart or is_group(workload.envelope)) and workload.envelope.steering.place(entry.wanted.replica)
     )

@@ -1,7 +1,7 @@
 """A coordinator remembers its rounds for users: the steps with their times, the nodes left out, and the outcome.
 
-Also of rounds that placed nothing, of which the chain has no trace. It is in memory, as events are, and nothing depends on it.
-There is no figure in it, and nothing of the order of candidates.
+That includes rounds that placed nothing, of which the chain has no trace. The history is in memory, as events are, and nothing
+depends on it. It has no figure of resources, and nothing of the order of candidates.
 
 The workloads' home nodes can read the last 1,024 rounds. Nodes also log each step under the round's name:
 ``round 1a2b3c4d committed``.

@@ -3,10 +3,11 @@
 :class:`veil.placement.coordinator.offers.Offers` says what to offer to whom. Here are the messages, their time limits, and the
 leaves of what was accepted.
 
-Exact marks can miss the node that spreading needs. The coordinator then withholds offers, and the next decision asks for more
-marks:
+An *exact* circuit leaves nodes unmarked that tie with marked ones, so it can miss the node that spreading needs. The coordinator
+then withholds offers, and the next decision asks for more marks:
 
-- A node that has stepped back gets no offer while a node whose turn it is may be unmarked.
+- A node that has stepped back (taken the worst score, because it had its turn) gets no offer while a node whose turn it is may be
+  unmarked.
 - If the organisations or regions that still lack a replica are too few to be asked alone, the attempt goes on among all nodes.
   Only the largest domains get these offers, and nodes that have given permission.
 """
@@ -34,7 +35,7 @@ NOT_ACCEPTED = "the chosen nodes did not accept it"
 
 
 class Offering:
-    """Runs the offers of one round to the nodes that have ``proofs``; ``held`` is as in an Offer."""
+    """Runs the offers of one round to the nodes that have ``proofs``; ``held`` is True if other nodes still run its replicas."""
 
     def __init__(
         self,

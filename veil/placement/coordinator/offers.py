@@ -106,8 +106,8 @@ class Offers:
 class OffersApart(Offers):
     """Hands each replica to a node of the emptiest domain that the workload's rules allow.
 
-    It asks as few nodes as :class:`Offers` does, but picks them from all of ``order``: the first may be of one organisation.
-    Only an exposed node has to be among the first, as without rules.
+    It asks as few nodes as :class:`Offers` does, but picks them from all of ``order``: the first may be of one organisation. Only
+    an exposed node (:attr:`Tally.exposed`) has to be among the first, as without rules.
     """
 
     def __init__(
@@ -188,9 +188,9 @@ class Handout:
     def _offers(self, marked: Sequence[PeerId], replicas: Sequence[int]) -> Offers:
         """Gives each node one replica where they are spread, and leaves the rest to the next decision.
 
-        It gives more if all nodes that fit are marked. They are if a ``top`` marks a node that stepped back, because that node is
-        at the last level. But an exact circuit that has used all its marks may have left out a node whose turn it is. Nodes that
-        stepped back then wait for a decision with more marks.
+        It gives more if all nodes that fit are marked. That is so if a circuit with several marks (``top``) marks a node that
+        stepped back after its turn, because that node has the worst score. But an exact circuit that has used all its marks may
+        have left out a node whose turn it is. Nodes that stepped back then wait for a decision with more marks.
         """
         taken, refused = self.progress.taken, self.progress.refused
         if not self.manner.spread:

@@ -125,7 +125,7 @@ class Quorum:
 
     @property
     def is_too_busy(self) -> bool:
-        """True if so many have too much to do that the others cannot decrypt."""
+        """True if so many members are busy that the others cannot decrypt."""
         return len(self.asked) - len(self._busy) < self.threshold
 
     @property

@@ -1,4 +1,4 @@
-"""Chooses how far each attempt reaches (:mod:`veil.placement.rules.reach`).
+"""Chooses each attempt's *reach*: the owner's nodes, those that no limit applies to, or all (:mod:`veil.placement.rules.reach`).
 
 Where the policy says so, ``BinPack`` begins with the owner's nodes, and goes on to all. An attempt that meets a limit goes on
 with fewer nodes, to which that limit does not apply. If these accept nothing either, the user is told of the limit.
@@ -39,7 +39,11 @@ class Reaches:
         self._backlog = backlog
 
     def begin(self, group: Sequence[BacklogEntry], workload: AnchoredWorkload) -> None:
-        """Gives a reach to replicas whose attempt begins. Own nodes round in their favour, so one decision finds them full."""
+        """Sets the reach of replicas whose attempt begins.
+
+        If the owner's nodes come first, their figures are rounded in favour of fitting, so that one decision is enough to find
+        them full.
+        """
         is_own_first = self._wants_own_first(group, workload) and self._narrows(workload, RoundReach.ALL, RoundReach.OWN)
         for entry in group:
             entry.reach = RoundReach.OWN if is_own_first else RoundReach.ALL

@@ -254,7 +254,10 @@ class Round:
 
     @property
     def single_run_ends(self) -> dict[int, bool]:
-        """The replicas whose one run is over, and whether each has succeeded. One member that hears the holder prevails."""
+        """Returns the replicas that run at most once and whose holder is gone, each with whether it has succeeded.
+
+        A replica is left out if even one member still hears its holder.
+        """
         return {replica: True in reports for replica, reports in self._ends.items() if None not in reports}
 
     def on_silent(self, signer: PeerId, statement: Silent, signed: Signed) -> Effects:
@@ -311,7 +314,7 @@ class Round:
     # the decision
 
     def _look_for_commits(self) -> Effects:
-        """Has the members see for themselves which candidates are silent: they may also hear what was lost on its way here."""
+        """Asks the members to try the silent candidates themselves. That may also bring a commitment that got lost."""
         self._search_commits_s = float("inf")
         peers = tuple(peer for peer in self.open.candidates if peer not in self._commits)
         missing = MissingContents(open=self._signed_open, what="commitments", peers=peers)
@@ -388,7 +391,7 @@ class Round:
         return [self.local.send(self._peer(member), Over(round=self.open.round)) for member in waited_for]
 
     def _consider_answers(self, *, waited: bool = False) -> Effects:
-        """Waits on, asks one member more, opens what is there, or gives up."""
+        """Takes the next step with the members' answers: keeps waiting, asks one member more, opens the result, or gives up."""
         quorum = self._quorum
         if quorum.missing and not waited:
             return []
@@ -443,7 +446,7 @@ class Round:
         return [*box_sends, *dismissals, *self._consider_marks()]
 
     def _consider_marks(self) -> Effects:
-        """Waits on, asks one member more for candidates that could not open their marks, or begins the offers."""
+        """Keeps waiting, asks one member more for candidates that could not open their marks, or begins the offers."""
         if self._current_reading.waits:
             return []
         if self._current_reading.disputed and self._quorum.enlarge():

@@ -1,10 +1,10 @@
 """Tracks which shards this node coordinates now, and whether its knowledge of their replicas is complete.
 
 Rank 0 acts; a stand-in acts once all ranks above it have been gone for a while, longer for each rank. A node that begins to act
-knows nothing of the bindings that others made. It takes silence for an answer once every node has said what it holds
-(:mod:`veil.placement.coordinator.roll_call`), or after it has listened for one lease. It need not wait when the log shows that no
-other node can have bound the replica: no append by another since the replica's template exists. It does not show that while
-leaves are signed ahead of it.
+knows nothing of the bindings that others made. It concludes that an unreported replica has no holder once every node has said
+what it holds (:mod:`veil.placement.coordinator.roll_call`), or after it has listened for one lease. It need not wait when the log
+shows that no other node can have bound the replica: no append by another since the replica's template exists. The log cannot show
+that while coordinators sign leaves before they append them.
 
 A node that is cut off listens again when it is back: the committee may have decided without it. One that may have missed writes
 through the state channel does not act, or it would end replicas whose workloads it does not know yet.
@@ -33,7 +33,7 @@ class ShardWatch:
     heard_since_s: float = float("inf")
     """Since when this node, as one of the first ranks, has heard every holder. Another node's append resets it."""
     hindered_since_s: float = float("inf")
-    """Since when other nodes' appends have kept this node from listening to the end."""
+    """Since when other nodes' appends have made this node restart its listening before it was complete."""
     foreign_appends: int = 0
     """How many appends by other nodes were seen. A decision that was made at a lower count is stale."""
 

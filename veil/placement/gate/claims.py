@@ -91,7 +91,7 @@ def is_proven(local: Local, claim: ReplicaClaim) -> bool:
 
 
 def is_plausible(local: Local, bound: AnyBound) -> bool:
-    """True if a round can have made the leaf, for all that the chain shows, and its node is listed."""
+    """True if a round can have made the leaf, as far as the chain shows, and its node passes :func:`is_listed`."""
     view, leaf = local.view, bound.leaf
     row = view.object(WORKLOAD, ObjectId(leaf.object_id))
     if row is None or envelope_of(row) is None or not 0 < leaf.generation <= row.template_generation:

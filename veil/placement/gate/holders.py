@@ -71,7 +71,7 @@ class HolderGate:
         return True
 
     def has_live_holder(self, key: ReplicaKey) -> bool:
-        """True if the replica has a holder that was heard of late. The committee counts a holder off after the same time."""
+        """True if the replica has a holder that was heard of late. The committee uses the same time limit."""
         admission = self._admitted.get(key)
         return admission is not None and self.local.now() - admission.heard_s < self.local.settings.holder_silent_s
 
@@ -137,8 +137,9 @@ def data_holder(
 ) -> DataHolder | None:
     """Returns the node at a claim's ``place``, if the owner admits it for one of the workloads that use the claim.
 
-    A home node has written the place from a :class:`Holder`, and the data outlasts that replica. Without ``users`` the
-    namespace's list counts. Home nodes have the keys of all backups anyway. A short place that two nodes match names neither.
+    Here a claim is a PersistentVolumeClaim, and its ``place`` names the node that has its data. A home node has written the place
+    from a :class:`Holder`, and the data outlasts that replica. Without ``users`` the namespace's list counts. Home nodes have the
+    keys of all backups anyway. A short place that two nodes match names neither.
     """
     nodes = [node for node in view.nodes() if place and node.proven and node.status != "Pending" and is_at(place, node.peer)]
     if len(nodes) != 1 or not nodes[0].is_member:

@@ -47,9 +47,10 @@ Leaves gather for one append during the first half. The second half is a margin 
 
 
 def is_bound(local: Local, bound: AnyBound, *, final: bool = False, sound: bool = False) -> bool:
-    """True if the leaf counts, by this node's own view. ``final``: surely enough to start its replica and to give out keys.
+    """True if the leaf binds its replica to its node, by an append or by two signatures, in this node's own view.
 
-    ``sound``: the caller has checked the hashes and signatures of this very proof before. No view changes what they come to.
+    With ``final``, the binding must be certain enough to start the replica and to give out keys. With ``sound``, the caller has
+    checked the hashes and signatures of this very proof before; that result does not depend on the view.
     """
     if isinstance(bound, Bound):
         return leaf_is_appended(local, bound, final=final, sound=sound) and _is_admissible(local, bound)
@@ -86,10 +87,11 @@ def _is_admissible(local: Local, bound: Bound) -> bool:
 
 
 def rank_of(bound: AnyBound) -> tuple[int, int, bytes]:
-    """Returns a leaf's rank: of two leaves for one replica the greater counts, which is that of the later append.
+    """Returns a sort key for the leaves of one replica: the greater one counts, which is that of the later append.
 
-    What is only signed comes right after the last append that its signers knew; of two such leaves that of the later term. Two of
-    one term are a lie, or the first one's holder was given up: coordinators remember that until the second is appended.
+    A leaf that is only signed ranks right after the last append that its signers knew. Of two such leaves, that of the later term
+    ranks higher. Two in one term mean that a signer lied, or that the first one's holder was given up: coordinators remember that
+    until the second is appended.
     """
     if isinstance(bound, Bound):
         return bound.sequence, 0, hash_of(bound.leaf)
@@ -97,7 +99,7 @@ def rank_of(bound: AnyBound) -> tuple[int, int, bytes]:
 
 
 def is_overdue(local: Local, signed: Countersigned) -> bool:
-    """True if half of the time is over in which the signatures stand in for an append, or the gate admits no node for them."""
+    """True if a signed leaf has to be appended now: its signatures have used half of their validity, or the gate refuses them."""
     return 2 * _terms_left(local, signed) <= _terms_valid(local, signed) or not is_signed_apart(local.view, signed.signers)
 
 

@@ -51,7 +51,7 @@ class LogTail:
 
 
 class LogTails:
-    """Follows the tails of all shards that were asked for. ``counts``: whether an append is one of the log's coordinators."""
+    """Follows the tails of all shards that were asked for. ``counts`` says whether an append came from a shard's coordinator."""
 
     def __init__(self, view: ClusterView, counts: Callable[[LogRow], bool]) -> None:
         self._view = view

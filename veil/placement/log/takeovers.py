@@ -1,7 +1,8 @@
 """Decides when a new replica may take the room that another one left on its node. All roles go by these rules.
 
 A takeover asks no node about room: the node has kept the room of a replica that ended, and the new one is no larger. So it tells
-nothing about the node's load, and costs no decision. It gives the node nothing that a lie about its room would not.
+nothing about the node's load, and costs no decision. It gives the node nothing that a lie about its room would not. The kept room
+is a *place*, and the workload that may take it is its *heir*.
 
 1. The coordinator signs a ``Takeover``, which names the old leaf of each place, and sends it to their node.
 2. The node checks that it still keeps these places for that workload, and passes the takeover on to the committee.
@@ -79,7 +80,7 @@ def has_more_to_run(envelope: Envelope) -> bool:
 
 
 def is_left_to(view: ClusterView, place: Bound, heir: ObjectId) -> bool:
-    """True if the place is one of the workload itself, of its run before, or of a pool of its namespace."""
+    """True if ``heir`` may take the place: it is its own, its previous run's, or that of a place pool in its namespace."""
     predecessor_id = ObjectId(place.leaf.object_id)
     if predecessor_id == heir:
         return True
@@ -113,7 +114,7 @@ def read_takeover(signed: Signed, cluster: ClusterId) -> tuple[Takeover, Open]:
 
 
 def transcript_of(signed: Signed) -> Digest:
-    """Returns what a leaf says about the takeover that made it."""
+    """Returns the takeover's digest, which its leaves carry in place of the digest of a round's transcript."""
     return sha256(b"veil/takeover.1" + encode(signed))
 
 

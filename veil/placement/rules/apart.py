@@ -1,7 +1,7 @@
 """Keeps the replicas of a workload apart: says which nodes may take one more, given where the others are.
 
 A *domain* is one organisation, one region or one node. Which domain a node belongs to is public, so no circuit is needed. Only
-the coordinator knows where the replicas are.
+the coordinator knows where the replicas are. A domain *has its share* if a rule allows it no further replica for now.
 
 * A round leaves out the organisations and regions that have their share. It names one node of each, so that the list stays
   short and does not show the holder. The nodes that are left have to be company (:mod:`veil.placement.rules.company`).
@@ -92,7 +92,7 @@ def _by_domain(domains: Domains, counts: Counts) -> Counter[str]:
 
 @dataclass(frozen=True, slots=True)
 class Tally:
-    """Holds all rules that count in one round."""
+    """Holds the rules that keep a workload's replicas apart in one round, each with the replicas that its domains have."""
 
     rules: Sequence[DomainRule] = ()
     strangers: Collection[PeerId] = ()
@@ -140,7 +140,7 @@ class Tally:
 
     @property
     def ahead(self) -> set[PeerId]:
-        """Returns the nodes that step back for a rule about single nodes: they have more replicas than the average."""
+        """Returns the nodes that have more replicas than the average, so that a rule about single nodes puts others first."""
         nodes: set[PeerId] = set()
         for rule in self.rules:
             if rule.domains and not rule.narrows:

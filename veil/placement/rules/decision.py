@@ -1,4 +1,4 @@
-"""Reads a round's decision: in which order its candidates are asked, how many of them, and how others can be shown that."""
+"""Reads a round's decision: which candidates get offers, in which order, and how another node can check that."""
 
 from collections.abc import Callable, Collection, Sequence
 from typing import Protocol
@@ -54,8 +54,9 @@ def shown_max(replicas: int) -> int:
 def possible_checkers(
     epoch: KeyEpoch, members: Collection[int], cannot_check: Callable[[PeerId, int], bool] = lambda peer, epoch: False
 ) -> list[PeerId]:
-    """Returns the committee members that could check what ``members`` (1-based) decrypt: all others but those that
-    ``cannot_check``.
+    """Returns the committee members that could check what ``members`` (1-based) decrypt.
+
+    These are all other members, except those for which ``cannot_check`` is true.
 
     With only a threshold of members, any one of them can choose the result. It takes one member more to detect a wrong partial.
     """

@@ -40,14 +40,15 @@ def are_due(view: ClusterView) -> bool:
 
 
 def has_due_form(view: ClusterView, opened: Open) -> bool:
-    """True unless the opening leaves its coordinator a choice where the policy wants none."""
+    """True if the opening is a DrawnOpen, or the policy still allows the older form, in which the coordinator picks the ID."""
     return isinstance(opened, DrawnOpen) or not are_due(view)
 
 
 def places_max(epoch: KeyEpoch, profile: Profile) -> int:
     """Returns how many candidates a round can ask at most: the places of the profile's largest circuit.
 
-    Company is judged by this number. The round's own circuit is as small as its exclusions make it.
+    Members judge by this number whether a round asks enough strangers (:mod:`veil.placement.rules.company`). The round's own
+    circuit would not do, because exclusions can make it smaller.
     """
     return max(
         (circuit.candidates for circuit in epoch.circuits if (circuit.profile, circuit.shape) == (profile, "choose")), default=0
@@ -73,7 +74,7 @@ class CandidateDraws:
     def candidates(self, number: int) -> tuple[PeerId, ...]:
         """Returns the candidates of draw ``number``: all that are able, or as many as the circuit takes.
 
-        As many are of other organisations as the policy wants to be asked together.
+        They include as many nodes of other organisations as the policy wants to be asked together.
         """
         if not are_sliced(self.view):
             order = self._order(number)
@@ -85,7 +86,7 @@ class CandidateDraws:
     def slices(self) -> list[tuple[PeerId, ...]]:
         """Returns the fewest draws that ask every node. Those with the replicas' data are in each.
 
-        Each is a run of the order, so a node that comes or goes moves few others to another slice.
+        Each is a stretch of consecutive nodes in the drawn order, so a node that comes or goes moves few others to another slice.
         """
         order = self._order(0)
         if len(order) <= self.places:
@@ -142,7 +143,10 @@ def is_any_draw_allowed(view: ClusterView, workload: AnchoredWorkload) -> bool:
 
 @dataclass(frozen=True, slots=True)
 class Places:
-    """Holds the candidates as they stand in the circuit, and what goes before its result to say so."""
+    """Holds the candidates in their order in the circuit, and the ``lot``: the hash from which that order follows.
+
+    Members put the lot before the result that they sign. It is empty unless the round has a DrawnOpen.
+    """
 
     order: tuple[PeerId, ...]
     lot: bytes = b""

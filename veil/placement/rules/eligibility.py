@@ -1,7 +1,7 @@
 """Every node computes from the chain which nodes a round is about, in which order, and by which circuit.
 
-The order is a beacon's: the hash of the block in which the workload's template last changed, and the round. A tie falls to
-the node that comes first in it, so no coordinator can choose whom a tie favours once the round is named.
+The order comes from a *beacon*: a hash of the round's ID and of the block in which the workload's template last changed. A tie
+falls to the node that comes first in it, so no coordinator can choose whom a tie favours once the round is named.
 
 Everywhere in placement a replica's generation is the template's (:class:`veil.store.rows.ObjectRow`): scaling makes a new
 generation of the workload and leaves its replicas, their rounds, leaves and leases alone.
@@ -107,7 +107,7 @@ def selected_nodes(view: ClusterView, envelope: Envelope, *, of_any_organisation
     """Returns the proven, Active nodes (not cordoned or marked down) with every selected label and only tolerated taints.
 
     Their labels also match the node affinity, and they have all of the workload's datasets. Where the workload asks for vouched
-    labels, an administrator's word is needed for all labels that the node has. They belong to the organisations that may run it.
+    labels, an administrator must vouch for all labels that the node has. They belong to the organisations that may run it.
     """
     organisations = () if of_any_organisation else organisations_for(view, envelope)
     rows, labels, tolerations = view.nodes(), envelope.selected_labels, envelope.tolerations
@@ -157,9 +157,9 @@ def circuit_of(epoch: KeyEpoch, name: str) -> CircuitInfo | None:
 def choose_circuit(epoch: KeyEpoch, profile: Profile, *, candidates: int, replicas: int, marks: int = 1) -> CircuitInfo | None:
     """Returns the profile's smallest circuit that takes all candidates, else its largest; None if there is none.
 
-    Several replicas take one that puts the candidates in an order, where there is one. For a single replica that would tell
-    more than is needed. An epoch that seals its marks goes by ``marks`` instead: it takes the circuit with the most marks that
-    are not more.
+    Several replicas take one that puts the candidates in an order, where there is one. For a single replica that would tell more
+    than is needed. An epoch that seals its marks goes by ``marks`` instead: it takes the circuit with the most marks, up to that
+    number.
     """
     if epoch.seals_marks:
         marking = _marking_circuits(epoch, profile, candidates)

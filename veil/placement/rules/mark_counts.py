@@ -7,7 +7,7 @@ use it as the coordinator does.
 - A policy that fills nodes asks for one mark, and from the sixth decision on for up to 5, by what nodes have accepted so far.
   Full nodes drop out of the next decision.
 - Spreading asks for one mark for each replica, up to 5, and for all that fit if there is a replica for every candidate. Nodes
-  that got a replica step back in the next decision. Several marks tell fewer scores apart.
+  that got a replica give themselves the worst score short of "never" in the next decision. Several marks tell fewer scores apart.
 - A node that refuses an offer tells only the coordinator. It then sends "never" for that workload until it has more room, for at
   most 75 s (45 s in ``dev``). If some node fits but no new node shows a mark, the next decision asks for more marks.
 """
@@ -53,7 +53,7 @@ class PlacementProgress:
     refused: frozenset[PeerId] = frozenset()
     """The nodes that get no further offer."""
     widened: int = 0
-    """How many decisions brought no node to make an offer to, although one fits. Each makes the next ask one step more."""
+    """How many decisions found no node for an offer, although one fits. Each makes the next ask for one step more of marks."""
     expected: int | None = None
     """How many nodes are expected to fit at most; None while no decision suggests that they are few."""
     saw_all: bool = False

@@ -1,7 +1,8 @@
 """Reads one candidate's mark from the parts that committee members signed, and checks the proof that a round chose a node.
 
-The candidate, the coordinator, key holders, countersigners and auditors all open the same parts in the same way. A partial does
-not say which rows it decrypts: only the member's signature ties it to a round and a candidate.
+A *part* is one member's signed partial decryption of one mark. The candidate, the coordinator, key holders, countersigners and
+auditors all open the same parts in the same way. A partial does not say which rows it decrypts: only the member's signature ties
+it to a round and a candidate.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -92,7 +93,10 @@ def check_mark(
 
 
 def check_claim(cluster: ClusterId, parts: EpochParts, opened: Open, claim: Claim, cannot_check: CannotCheck) -> None:
-    """Checks a proof of either form; each counts only in its own kind of epoch. Raises Untrusted, or FheUnavailable."""
+    """Checks the proof that a round chose ``claim.winner``. Raises Untrusted, or FheUnavailable.
+
+    In an epoch that seals its marks only the winner's mark counts as proof, and in any other only the whole result.
+    """
     if isinstance(claim, MarkKeyRequest | MarkCountersign):
         check_mark(cluster, parts, opened, claim, cannot_check)
     else:

@@ -13,12 +13,12 @@ from veil.types import ReplicaKey
 
 
 def is_above(workload: AnchoredWorkload, key: ReplicaKey) -> bool:
-    """True if the replica has the present template, and a number that cannot be placed."""
+    """True if the replica has the present template, and its number is not below the replica count, so it cannot be placed."""
     return key[:2] == (workload.object_id, workload.generation) and key.replica >= workload.envelope.replicas
 
 
 def may_stay_above(workload: AnchoredWorkload) -> bool:
-    """True if the workload wants replicas, and their numbers mean nothing to it."""
+    """True if the workload may keep replicas with numbers beyond its count: it wants replicas, and does not go by number."""
     envelope, steering = workload.envelope, workload.envelope.steering
     by_number = steering.ordered or steering.parallelism is not None or is_group(envelope)
     return envelope.replicas > 0 and not by_number

@@ -1,9 +1,9 @@
 """Placement policies decide what a node says about itself in a round, and how replicas are handed out down the decided order.
 
-A policy needs no circuit of its own. Every node computes one score from what it alone knows, in clear and at full precision,
-and sends it encrypted; the circuit compares scores of nodes that have room. So a new policy is a few lines here. A score stays
-secret; who wins by it does not (docs/concepts/privacy.md has what each policy tells). One that says "never" looks like any other
-on the wire: it is how a node keeps its quota, takes the workloads of some owners alone, and keeps replicas of one workload apart.
+A policy needs no circuit of its own. Every node computes one score from what it alone knows, in clear and at full precision, and
+sends it encrypted; the circuit compares scores of nodes that have room. So a new policy is a few lines here. A score stays
+secret; who wins by it does not (docs/concepts/privacy.md has what each policy tells). A score of "never" looks like any other on
+the wire: it is how a node keeps its quota, takes the workloads of some owners alone, and keeps replicas of one workload apart.
 """
 
 import math
@@ -57,7 +57,7 @@ _MANNERS = {
 POLICIES = tuple(_MANNERS)
 
 OWNER = ""
-"""Stands for the node's own organisation among the borrowers."""
+"""Stands for the node's own organisation where a *borrower* is named: the organisation whose workload takes room here."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -165,7 +165,7 @@ def score(envelope: Envelope, traits: Traits, state: CandidateState) -> float | 
     """Returns 0 (wanted most) up to NEVER; None for best-fit, which depends on what is asked, and no candidate knows that.
 
     An unknown policy is NEVER: this node cannot say what it would mean. Where replicas are spread, a node that had its turn
-    steps back to the last level, so that the next decision marks the others.
+    *steps back*: it takes the worst score below NEVER, so that the next decision marks the others.
     """
     if forbids(envelope, traits, state):
         return NEVER

@@ -90,13 +90,13 @@ class Ranking:
         return cached[2]
 
     def may_coordinate(self, peer: PeerId, shard: Shard, term: Term) -> bool:
-        """True if ``peer`` may open rounds of ``shard`` in ``term``, which is this node's own or one beside it."""
+        """True if ``peer`` may open rounds of ``shard`` in ``term``, which must be within one of this node's present term."""
         return abs(term - self.term()) <= 1 and peer in self.coordinators(shard, term)
 
     def has_coordinated(self, peer: PeerId, shard: Shard, term: Term) -> bool:
         """True if ``peer`` was among the first ranks in a term that has begun.
 
-        In one without members of its own any proven node was, as for :meth:`counts`.
+        In a term without members of its own, any proven node counts as such, as in :meth:`counts`.
         """
         if term > self.term():
             return False
@@ -114,7 +114,7 @@ class Ranking:
         return peer in self.coordinators(shard_of(object_id), self.term())
 
     def counts(self, row: LogRow) -> bool:
-        """True if an append counts: its sender operated one of the coordinators of the shard in the term of its block then."""
+        """True if an append counts: at its block, its sender operated one of the shard's coordinators of that term."""
         nodes = self._view.nodes().by_peer
         peers = self._first_ranks(Shard(row.shard), row.term) if self._view.term_members(row.term) else nodes
         return any((node := nodes.get(peer)) is not None and node.proven and node.is_of(row.sender, row.block) for peer in peers)

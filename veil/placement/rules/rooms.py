@@ -29,7 +29,7 @@ class Room:
 
 
 _Promises = list[tuple[str, Figures]]
-"""The borrower and the size of each promise."""
+"""Lists the room that is promised to replicas: for each, its organisation (the *borrower*) and its size."""
 
 
 class Rooms:

@@ -1,7 +1,8 @@
 """Says when coordinators sign leaves ahead of the log, and when the log may therefore lack some.
 
-With a state channel both are always so. A channel on standby is used only while this node itself finds that the chain stands. At
-other times the log is the whole truth, and all rules are those of a cluster without a channel.
+With a state channel that is not on standby, they sign ahead at all times, so the log may always lack leaves. A channel on standby
+is used only while this node itself finds that the chain stands. At other times the log is the whole truth, and all rules are
+those of a cluster without a channel.
 """
 
 from collections.abc import Callable

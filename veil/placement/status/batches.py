@@ -25,17 +25,23 @@ from veil.wire.sealed import pad_to_class, unpad
 log = logging.getLogger(__name__)
 
 PACE = BatchPace(items_max=RENEWALS_MAX, patience_s=0.1, gather_s=0.15)
-"""A replica that starts changes its status several times while they gather, and only the last one is sent."""
+"""How records are batched. A starting replica changes its status several times within ``gather_s``; only the last is sent."""
 
 ACKS_MIN_BYTES = 384
-"""This holds the usual answers to the largest batch. The answer to a smaller request begins at that request's size."""
+"""The least size to which an answer is padded: it holds the usual answers to the largest batch.
+
+For a request that is smaller than this, the least size is that of the request.
+"""
 
 BATCH_MAX_BYTES = 250_000
 """A batch ends before this size, so that long termination messages cost no lease."""
 
 
 class StatusBatches:
-    """Sends and answers the records of one node, which answers itself without the mesh. ``perform`` begins what follows."""
+    """Sends this node's status records, and answers those that it receives. Records for itself bypass the mesh.
+
+    ``perform`` starts the effects that records and acknowledgements cause.
+    """
 
     def __init__(self, mesh: Mesh, roles: StatusRoles, perform: Callable[[Effects], None], spawn: Spawn) -> None:
         self._mesh = mesh

@@ -37,7 +37,10 @@ class StatusInbox:
         self._sweep_s = 0.0
 
     def read(self, sender: PeerId, entry: StatusEntry) -> tuple[StatusRecord | None, bool]:
-        """Returns the record to act on, None for an unknown number; and whether the entry is late, so that a newer one counts."""
+        """Returns the record to act on, and whether the entry is late.
+
+        The record is None for an unknown number. An entry is late if a newer record is kept here; that record is then returned.
+        """
         state = self._senders.get(sender) or _Sender()
         if isinstance(entry, int):
             return state.records.get(entry), False
@@ -45,7 +48,7 @@ class StatusInbox:
         return (state.records[number], True) if number > entry.number else (entry, False)
 
     def keep(self, sender: PeerId, record: StatusRecord) -> bool:
-        """Keeps a record that has counted. False if there is no room for it."""
+        """Keeps a record that the caller has accepted. False if there is no room for it."""
         state, topic = self._senders.setdefault(sender, _Sender()), topic_of(record)
         if topic in state.newest:
             state.records.pop(state.newest.pop(topic)[0], None)

@@ -1,7 +1,8 @@
 """A holder tells the committee what it holds, at each change and at the cadence of its renewals.
 
-A member that hears a holder gives the replica's keys to no other node (:mod:`veil.placement.committee.holders`). So while too
-many members answer for the others to reach the threshold, the holder knows that no other node can get its replicas.
+A member that hears a holder gives the replica's keys to no other node (:mod:`veil.placement.committee.holders`). So while so many
+members answer that the others cannot reach the threshold, the holder knows that no other node can get its replicas. The committee
+then *guards* them.
 """
 
 from collections.abc import Iterable
@@ -30,7 +31,7 @@ class _Member:
     proofs: frozenset[bytes] | None = None
     """The proofs that it should have; None if it is to get the whole list."""
     names: frozenset[bytes] = frozenset()
-    """The names of their claims. A new signature changes a name, and waits for the next cadence."""
+    """The names of their claims. A new signature changes a name, but is sent only with the next regular announcement."""
     reads_endorsements: bool = False
     sent_s: float = NEVER_S
     is_sure: bool = False
@@ -66,7 +67,7 @@ class Announcements:
     def _is_due(self, member: _Member, proofs: frozenset[bytes]) -> bool:
         """True if the member gets an announcement now.
 
-        An empty one is repeated until the member has it, or has counted this node off.
+        An empty one is repeated until the member has it, or until a lease has passed since the last one that it agreed to.
         """
         now, settings = self.local.now(), self.local.settings
         if member.has_probed or member.proofs not in (None, proofs):

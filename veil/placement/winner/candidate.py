@@ -100,7 +100,7 @@ class _PendingOffer:
 
 
 class Candidate:
-    """Answers Open, Inputs, MarkBoxes, Offer, Takeover; what comes after an acceptance is :class:`Holdings`'."""
+    """Answers Open, Inputs, MarkBoxes, Offer and Takeover. :class:`Holdings` handles all that follows an acceptance."""
 
     def __init__(
         self,
@@ -199,7 +199,7 @@ class Candidate:
         return self._to_committee(parts, RoundId(inputs.round), commitment.telemetry.sent)
 
     def cover(self) -> Effects:
-        """Sends now and then the same bytes on the wire without a round, so that being a candidate does not show."""
+        """Sends dummy telemetry every ``cover_tick_s``, so that an observer cannot tell when this node is a candidate."""
         parts, every_s = self.local.epoch, self.local.settings.cover_tick_s
         if parts is None or every_s <= 0 or self.local.now() < self._cover_s:
             return []
@@ -491,7 +491,10 @@ class Candidate:
         return self.local.send(pending.coordinator, accept)
 
     def _take_room(self, key: ReplicaKey, figures: Figures, *, has_place: bool) -> bool:
-        """Reserves the room, if need be that which is kept for the workload. A place is not weighed against what is free."""
+        """Reserves room for a replica. If too little is free, it also uses the room that is kept for the workload's successors.
+
+        With ``has_place`` the replica takes over a place, and gets its room whatever is free.
+        """
         if has_place:
             self._capacity.restore(key, figures, self.local.settings.reserve_s)
             return True

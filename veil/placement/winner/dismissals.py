@@ -38,7 +38,11 @@ class Dismissals:
                 )
 
     def is_founded_unguarded(self, key: ReplicaKey, peer: PeerId) -> bool:
-        """True if a replica that another node may hold too is to stop. A stand-in's order alone does not end it."""
+        """True if a replica that the committee does not guard is to stop on the order of ``peer``.
+
+        Another node may hold such a replica too. The acting coordinator's order ends it. From the least version of ``FIRST_HAND``
+        on, any other order has to pass :meth:`_is_seconded` while the chain still wants the replica.
+        """
         workload = find_workload(self.local.view, key.object_id)
         if (
             workload is None
@@ -49,7 +53,10 @@ class Dismissals:
         return self.local.may_act(peer, shard_of(key.object_id), self.local.ranking.term()) or self._is_seconded(key, peer)
 
     def is_founded(self, key: ReplicaKey, peer: PeerId, reason: str, *, kept_s: float) -> bool:
-        """True if a guarded replica is to stop on the order of ``peer``; ``kept_s`` is when a coordinator last let it run."""
+        """True if a guarded replica is to stop on the order of ``peer``; ``kept_s`` is when a coordinator last let it run.
+
+        A replica is *guarded* while no other node can have its keys (:mod:`veil.placement.winner.announcements`).
+        """
         workload = find_workload(self.local.view, key.object_id)
         if workload is None or not _wants(workload, key):
             return True

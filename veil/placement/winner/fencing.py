@@ -1,10 +1,10 @@
 """Decides how long a node keeps running a replica whose lease it cannot renew.
 
 A coordinator may give a replica away once its holder was silent for a lease. So a holder that had a coordinator's confirmation
-less than a lease ago is alone, and so is one that reads a chain whose placement log has no later append: no node starts anything
-that is not in the log. A holder that knows neither goes on for FENCE_LEASES, in which any coordinator that can be reached speaks
-up, and then ends the replica. It keeps the binding: the next answer lets it go on, or says who took over. The committee's answers
-count as a confirmation while it guards the replica (:mod:`veil.placement.winner.announcements`).
+less than a lease ago is the only holder, and so is one that reads a chain whose placement log has no later append: no node starts
+anything that is not in the log. A holder that knows neither goes on for FENCE_LEASES, in which any coordinator that can be
+reached speaks up, and then ends the replica. It keeps the binding: the next answer lets it go on, or says who took over. The
+committee's answers count as a confirmation while it guards the replica (:mod:`veil.placement.winner.announcements`).
 
 Only times that never go back are compared, and only with others of the same process.
 
@@ -38,7 +38,7 @@ Permit = Literal["start", "go on", "end"]
 
 
 def is_fenced(template: bytes) -> bool:
-    """True if the body's replicas are to be ended where another node may run them too, which is the default."""
+    """True if the template's replicas are to be ended when another node may run them too (*fencing*), which is the default."""
     return _field(template, "fencing") != "none"
 
 
@@ -58,7 +58,8 @@ def _field(template: bytes, name: str) -> object:
 class ChainFreshness:
     """Tracks up to what time this node has read the chain.
 
-    After a gap its first blocks are old ones: they count once they have come for a while.
+    After a gap of more than ``gap_s``, the first blocks that arrive may be old ones. They count once blocks have kept coming for
+    ``settle_s``.
     """
 
     def __init__(self, now_s: float, *, gap_s: float, settle_s: float) -> None:
@@ -76,7 +77,7 @@ class ChainFreshness:
 
     @property
     def read_s(self) -> float:
-        """Returns when the newest block came; long ago while it may be one of those that were missed."""
+        """Returns when the newest block came; minus infinity while this node may still be catching up on missed blocks."""
         return self._moved_s if self._moved_s - self._since_s >= self._settle_s else float("-inf")
 
 
@@ -106,7 +107,7 @@ class Tenure:
     def confirm(self, new_appends: int, sent_s: float, lease_s: float) -> None:
         """Notes a coordinator's answer to the renewal of ``sent_s``: no other node holds the replica.
 
-        ``new_appends``: new appends seen by now.
+        ``new_appends`` is how many new appends of the shard this node has seen by now.
         """
         self.alone_s = max(self.alone_s, sent_s + lease_s)
         self.cleared = new_appends
@@ -115,7 +116,8 @@ class Tenure:
     def allow(self, new_appends: int, now_s: float, read_s: float, lease_s: float) -> None:
         """Notes that a coordinator lets the replica run without knowing of every holder yet (all members were away at once).
 
-        That is permission where the log, read until now, has nothing new.
+        That permission counts only if this node has read the chain within a lease, and the log has no append that may have given
+        the replica away.
         """
         if new_appends == self.cleared and now_s - read_s < lease_s:
             self.alone_s = max(self.alone_s, read_s)

@@ -64,11 +64,11 @@ class _Progress:
     """Holds what is known of one binding beside its journal entry."""
 
     searched: int
-    """The last sequence whose leaves were looked at."""
+    """The sequence number of the last append that was searched for the binding's leaf."""
     proof: AnyBound | None = None
-    """The proof for a replica that is reserved, or is bound by signatures and is to have a place in the log yet."""
+    """The last proof that arrived while the replica was only reserved, or was bound by signatures and not appended yet."""
     signed: Countersigned | None = None
-    """What bound it before it was appended: counts again if the chain takes the append back."""
+    """The signatures that bound it before it was appended. They count again if a reorg removes the append."""
     denied: bool = False
     """True if this node has told any node that it does not hold what it has reserved, or has forgotten whether it did.
 
@@ -188,7 +188,7 @@ class Holdings:
     def add_reservation(self, binding: Binding, *, held: bool = False) -> None:
         """Stores a new reservation; one of an earlier round is replaced.
 
-        ``held``: another node runs it.
+        ``held`` is True if another node still runs the replica.
         """
         key = binding.key
         self._put(key, binding)
@@ -234,7 +234,7 @@ class Holdings:
         ]
 
     def note_finished(self, key: ReplicaKey) -> None:
-        """Frees the room of a replica of which nothing runs again. Its binding stays for its log."""
+        """Frees the room of a replica that has succeeded or failed for good. Its binding stays, so that its logs can be read."""
         if self.holds(key):
             self._capacity.release(key)
             proof, status = self._held[key].bound, self._renewals.status_of(key)
@@ -447,7 +447,7 @@ class Holdings:
                 self.changed()
 
     def answer_roll_call(self, asker: PeerId, ends: Iterable[ShardEnd]) -> HoldingsAnswer | HeldRecords:
-        """Returns what this node holds of shards that ``asker`` coordinates. Those of which it cannot tell yet are left out."""
+        """Returns what this node holds in the shards that ``asker`` coordinates. It omits shards that it is not sure of yet."""
         term, covered = self.local.ranking.term(), list[ShardEnd]()
         records: list[StatusRecord] = []
         for end in ends:
@@ -554,7 +554,7 @@ class Holdings:
         return self._await_key(key, binding)
 
     def _is_replaced(self, bound: Bound) -> bool:
-        """True if the log has another append at its place."""
+        """True if the log has another append under the proof's sequence number."""
         row = self.local.view.log_at(bound.shard, bound.sequence)
         return row is not None and row.root != bound.root
 

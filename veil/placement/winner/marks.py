@@ -1,6 +1,7 @@
 """A candidate opens its own mark, and shows it to the coordinator if it is marked and can still take a replica.
 
-Every candidate answers, and all answers have one length. An unmarked candidate gives away no part. Whether it disputes its boxes
+Each member seals its signed partial decryption of the mark (its *part*) in a *box* that only the candidate can open. Every
+candidate answers, and all answers have one length. An unmarked candidate gives away no part. Whether it disputes its boxes
 depends on the boxes alone, so a member that spoils them learns nothing about the mark.
 """
 

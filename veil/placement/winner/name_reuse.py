@@ -1,7 +1,7 @@
 """Says whether what this node holds of a namespace belongs to a deleted one of the same name (:mod:`veil.store.name_reuse`).
 
-Generations cannot tell: in a state channel their writer chooses them. So the journal notes each life in which this node reserves,
-and the node holds replicas of one life at a time.
+A *life* lasts from a namespace's creation to its deletion. Generations cannot tell lives apart: in a state channel their writer
+chooses them. So the journal notes each life in which this node reserves, and the node holds replicas of one life at a time.
 """
 
 from collections.abc import Iterable

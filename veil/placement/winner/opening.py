@@ -1,8 +1,8 @@
 """Opens a sealed part with shares of its content key, as they come in from committee members.
 
 A node that has the key of a workload's figures can make their demand again (:mod:`veil.objects.sealing`). So a winner sees
-whether the round asked for what it is to run. It takes nothing else: an owner that asks other questions than its workloads do
-gets no answer.
+whether the round asked for what it is to run. It declines the offer otherwise, so an owner gets no answer to a demand that
+differs from its workload's resources.
 """
 
 import logging
@@ -76,6 +76,6 @@ def open_with(
 
 
 def _choices(holders: Sequence[int], size: int) -> Iterator[tuple[int, ...]]:
-    """Yields all choices of ``size`` holders, first those that leave out fewest before their last."""
+    """Yields all subsets of ``size`` holders, ordered by how far into ``holders`` their last one is."""
     for last in range(max(size, 1) - 1, len(holders)):
         yield from ((*before, holders[last]) for before in combinations(holders[:last], max(size, 1) - 1))

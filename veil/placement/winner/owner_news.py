@@ -17,7 +17,7 @@ from veil.wire.placement.waiting import RoomFor, TryAgain
 
 
 class OwnerNews:
-    """Sends news at most once in ``renew_s``, and once for each time that a workload has asked."""
+    """Sends news of room at most once in ``renew_s``. A workload gets further news only after another of its rounds."""
 
     def __init__(self, local: Local, rooms: Rooms) -> None:
         self.local = local

@@ -1,7 +1,8 @@
 """A node makes its own pads in the background, has the committee hold them before they are needed, and uses each once.
 
-Their tables are in this process's memory and nowhere else. Two differences under one pad tell the difference of two tables, so a
-journal that is lost, or rolled back, must not bring a pad back: a node that restarts makes new ones.
+A pad's plaintext, its *table* of random values, is in this process's memory and nowhere else. Telemetry is sent as a difference
+from that table. Two differences under one pad would reveal how the two vectors that they hide differ, so a journal that is lost,
+or rolled back, must not bring a pad back: a node that restarts makes new ones.
 """
 
 import logging
@@ -76,7 +77,7 @@ class _Batch:
     made_s: float
     used: int = 0
     holders: dict[PeerId, bytes] = field(default_factory=dict)
-    """The members that hold the batch, each with what it signed: nothing in epochs whose demands are no pads."""
+    """The members that hold the batch, each with its *voucher*: its signature, or no bytes where demands use no pads."""
     asked_s: float = float("-inf")
 
     @property

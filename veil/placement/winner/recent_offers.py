@@ -1,8 +1,8 @@
 """A candidate remembers how it answered recent offers, so that follow-up decisions mark other nodes.
 
-Where marks are sealed, no round announces who refused or who took a replica. The node says it in its encrypted table instead:
-"never" after a refusal, and the last level after its turn. The memory is not durable: if it is lost, the coordinator skips the
-node and asks for more marks.
+Where marks are sealed, no round announces who refused or who took a replica. The node says it in its encrypted telemetry instead:
+it scores "never" after a refusal, and the worst score short of that after it took a replica. The memory is not durable: if it is
+lost, the coordinator skips the node and asks for more marks.
 """
 
 from dataclasses import astuple, dataclass

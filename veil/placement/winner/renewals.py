@@ -90,7 +90,7 @@ class RenewalSchedule:
         return self._status.get(key)
 
     def says_ended(self, key: ReplicaKey) -> bool:
-        """True if nothing of the replica runs again, by what the agent last said."""
+        """True if the agent last reported the replica as Succeeded or Failed, so that nothing of it runs again."""
         status = self._status.get(key)
         return status is not None and status.phase in ("Succeeded", "Failed")
 
@@ -143,7 +143,7 @@ class RenewalSchedule:
         return self._records[key]
 
     def _next_s(self, cadences: int = 1) -> float:
-        """Returns this node's next moment, at most so many cadences from now."""
+        """Returns when this node next renews: at its own fixed offset, and at most ``cadences`` times ``renew_s`` from now."""
         renew_s = cadences * self.local.settings.renew_s
         return ((self.local.now() - self._moment_s) // renew_s + 1) * renew_s + self._moment_s
 
@@ -161,7 +161,7 @@ class RenewalSchedule:
         return [SendStatus(peer, key, record) for peer in receivers]
 
     def end_heard(self, key: ReplicaKey, peer: PeerId, number: int) -> None:
-        """Notes that ``peer`` has answered the record with that number, which may be that of an end."""
+        """Notes that ``peer`` has answered the record ``number``. If that reported a replica's end, ``peer`` gets it no more."""
         if (end := self._ends.get(key)) is not None and end.record.number == number:
             end.unheard.discard(peer)
             if not end.unheard:

@@ -1,7 +1,8 @@
 """A node keeps the room of a replica that has ended for its successor, which then needs no decision.
 
-The successor is the workload's next template, a Job's next replica, or a CronJob's next run. A pool's places are kept from the
-start. Each ends by itself, and only memory has it: after a restart the successor is placed by a round.
+The successor is the workload's next template, a Job's next replica, or a CronJob's next run. The kept room is a *place*, and the
+workload that may take it is its *heir*. A pool's places are kept from the start. Each place expires by itself, and is kept only
+in memory: after a restart the successor is placed by a round.
 """
 
 from collections.abc import Callable, Hashable
@@ -28,7 +29,7 @@ from veil.wire.placement.takeovers import OfferedPlaces
 
 @dataclass(slots=True)
 class _Occupant:
-    """Holds what is noted of a replica while its template is the chain's. Times are monotonic."""
+    """Holds what is needed to keep a replica's place later, noted while the chain still has its template. Times are monotonic."""
 
     constraints: Hashable
     overhead_bytes: int
@@ -209,5 +210,8 @@ def _figures(binding: Binding, occupant: _Occupant) -> Figures:
 
 
 def _room_of(place: Bound) -> ReplicaKey:
-    """Returns the name under which a vacancy's room is promised: its namespace's, but no replica's, which may come back."""
+    """Returns the key under which a vacant place's room is reserved.
+
+    It is in the same namespace, but is not the old replica's key, because that replica may come back.
+    """
     return key_of(place.leaf)._replace(object_id=ObjectId(namespace_of(place.leaf.object_id) + hash_of(place.leaf)[:16]))

@@ -1,7 +1,8 @@
 """Decides how long a group waits after it gave its places back. Pure.
 
-A search holds room that others could use, and takes more decisions than an attempt at one replica. So the pause is the longest
-of three, and chance lengthens it: two groups that took each other's places try again at different times.
+A search holds room that others could use, and takes more decisions than an attempt at one replica. So the pause is the longest of
+three: the back-off, the time to pay off the marks that it owes, and a multiple of the time for which it held places. Chance
+lengthens it: two groups that took each other's places try again at different times.
 """
 
 from dataclasses import dataclass

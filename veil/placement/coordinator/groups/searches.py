@@ -296,7 +296,8 @@ class GroupSearches:
     def _end(self, search: _Search) -> Effects:
         """Ends the search's round, and gives back what is still held. The next search asks all nodes again.
 
-        It begins with one mark, unless a strict rule narrows its later rounds: these may lack company, so the first needs all.
+        That search begins with one mark, unless a strict rule leaves organisations or regions out of its later rounds. These may
+        then ask too few strangers (:mod:`veil.placement.rules.company`), so the first round needs all its marks.
         """
         search.is_over = True
         narrows = any(rule.by in LEFT_OUT_AS and not rule.preferred for rule in search.workload.envelope.apart)

@@ -1,7 +1,7 @@
 """Decides when a replica that found no room is tried again.
 
-The next attempt begins with the optimistic decision. A replica may owe 18 decisions and pays off 40 a day. Its timer leaves 8 of
-the 18 for news of room.
+The next attempt begins with the *optimistic* decision, which rounds in favour of fitting. Each decision that does not place the
+replica is a debt: it may owe 18, and pays off 40 a day. Attempts by timer leave 8 of the 18 for attempts after news of room.
 
 - ``TryAgain`` goes to all acting coordinators, at most once in ``renew_s``. A coordinator sends it when a replica of its shards
   ends. A node sends it when it can take replicas again or has grown. It names no cause.

@@ -1,7 +1,8 @@
 """Limits the decisions that a waiting replica costs. Pure.
 
 Each decision that does not place a replica is paid off in a fixed time, and the replica may owe a few. So any day has at most
-``DECISIONS_OWED_MAX`` + ``DECISIONS_PER_DAY`` of them, whatever wakes the replica. The timer leaves some for news of room.
+``DECISIONS_OWED_MAX`` + ``DECISIONS_PER_DAY`` of them, whatever wakes the replica. Attempts by timer leave some for attempts
+after news of room.
 
 The first search comes on top. So does one attempt whenever the replica's eligible nodes change, if they are at most 64.
 So do three for a node that is still checking its rules (:mod:`veil.placement.site_refusals`).
@@ -12,7 +13,7 @@ from dataclasses import dataclass
 from veil.placement.settings import PlacementSettings
 
 DECISIONS_PER_DAY = 40
-"""How many decisions are paid off in 24 of the longest pauses. The timer takes 24 of them."""
+"""How many decisions are paid off in 24 times ``waiting_max_s``. Attempts by timer use 24 of these decisions."""
 
 DECISIONS_OWED_MAX = 18
 

@@ -16,10 +16,10 @@ from veil.wire.placement.rounds import REASON_MAX_CHARS, InstanceStatus
 from veil.wire.placement.waiting import StillWaiting
 
 INHERITED_PAUSES_MAX = 4
-"""How many of the longest pauses a coordinator accepts from its predecessor, which may lie to hold a replica up."""
+"""The longest pause, in ``waiting_max_s``, that a coordinator accepts from its predecessor, which may lie to delay a replica."""
 
 OWED_PAUSES_MAX = 12
-"""How many of the longest pauses' debt it accepts: a little more than a replica may owe."""
+"""The largest debt that it accepts, as time to pay it off, in ``waiting_max_s``: a little more than a replica may owe."""
 
 HEARD_LEASES = 2
 """For how many leases around the change of a term a predecessor's report counts."""

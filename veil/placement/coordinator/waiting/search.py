@@ -51,7 +51,10 @@ class RoomSearch:
 
 @dataclass(frozen=True, slots=True)
 class Slice:
-    """Holds the draw that a round asks, and the nodes that could take its replicas; none where draws are no slices."""
+    """Holds the number of the draw that a round asks, and all nodes that could take its replicas (``sought``).
+
+    ``sought`` is empty below the least version 0.8.0, where each draw has an order of its own.
+    """
 
     draw: int = 0
     sought: frozenset[PeerId] = frozenset()
