@@ -105,6 +105,27 @@ def test_a_run_goes_on_from_its_checkpoint_when_lenders_take_their_machines_back
     assert cluster.get("pvc", "checkpoints")["status"]["veilNode"] == OWNER
 
 
+def test_no_rank_starts_while_only_two_have_room(cluster: Cluster, tmp_path: Path) -> None:
+    """The ranks are only placed here, so they get an image that every node has."""
+    (manifest := tmp_path / "ranks.yaml").write_text((EXAMPLE / "ranks.yaml").read_text().replace("trainer:1", "busybox:1.36"))
+    share = json.loads(cluster.veil("lend", "-o", "json", at="lab").stdout)["share"]["cpu"]
+    try:
+        cluster.veil("node", "cordon", OWNER)
+        cluster.veil("lend", "--to", "none", at="city")
+        cluster.veil("lend", "cpu=250m", at="lab")
+        cluster.veil("apply", "-f", str(manifest))
+        eventually(lambda: lacks_room(cluster), timeout_s=START_S, every_s=2, what="`veil why` says that no node has room")
+        assert [rank["node"] for rank in ranks(cluster)] == ["", "", ""]
+
+        cluster.veil("lend", "--to", "all", at="city")
+        eventually(lambda: all(rank["node"] for rank in ranks(cluster)), timeout_s=START_S, every_s=2, what="all have a node")
+    finally:
+        cluster.veil("delete", "-f", str(manifest), "--ignore-not-found", "--timeout", PATIENCE)
+        cluster.veil("node", "uncordon", OWNER)
+        cluster.veil("lend", "--to", "all", at="city")
+        cluster.veil("lend", f"cpu={share}", at="lab")
+
+
 def test_the_bench_reduces_between_two_nodes() -> None:
     command = [sys.executable, "-m", "bench.all_reduce", "--python", ENVIRONMENT / "bin/python", "--pairs=2", "--mib=1", "--json"]
     speeds = json.loads(subprocess.run([*command, "--mbit=8"], check=True, stdout=subprocess.PIPE, cwd=ROOT).stdout)
