@@ -150,8 +150,12 @@ def _choose(index: dict[str, Any], name: str) -> Descriptor:
     Among several variants of the processor it takes the lowest, which runs on every machine of the architecture.
     """
     wanted = architecture()
-    listed = index.get("manifests")
-    entries = [entry for entry in listed if _is_image(entry)] if isinstance(listed, list) else []
+    listed = index.get("manifests") or []
+    if not isinstance(listed, list):
+        raise ImageUnavailable(f"image {name}: its index has no list of manifests", hint="build and push the image again")
+    entries = [entry for entry in listed if isinstance(entry, dict) and _is_image(entry)]
+    if not all(isinstance(entry.get("platform") or {}, dict) for entry in entries):
+        raise ImageUnavailable(f"image {name}: its index has a malformed platform", hint="build and push the image again")
     fitting = [entry for entry in entries if _platform(entry) == f"linux/{wanted}"]
     ours = sorted(fitting, key=lambda entry: _variant(entry, wanted)) or [entry for entry in entries if not entry.get("platform")]
     if not ours:
@@ -162,10 +166,8 @@ def _choose(index: dict[str, Any], name: str) -> Descriptor:
     return _descriptor(ours[0], name, MAX_MANIFEST_BYTES)
 
 
-def _is_image(entry: object) -> bool:
+def _is_image(entry: Mapping[str, Any]) -> bool:
     """True if an index's entry is an image or another index. An index may also list signatures and other artifacts."""
-    if not isinstance(entry, dict) or not isinstance(entry.get("platform") or {}, dict):
-        return False
     types = ("", *INDEX_TYPES, *MANIFEST_TYPES)
     return (entry.get("mediaType") or "") in types and (entry.get("artifactType") or "") in CONFIG_TYPES
 

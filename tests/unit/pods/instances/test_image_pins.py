@@ -69,7 +69,7 @@ def test_what_only_go_would_read(manifest: bytes) -> None:
 
 async def test_junk_and_slowness_start_nothing(registry: ManifestRegistry, monkeypatch: pytest.MonkeyPatch) -> None:
     registry.manifests["junk"] = b'{"manifests": [{"platform": 1}]}'
-    assert await started(f"{registry.address}/a/b:junk") == "its manifest cannot be read"
+    assert "its index has a malformed platform" in await started(f"{registry.address}/a/b:junk")
     registry.push("1")
     monkeypatch.setattr(image_pins, "PIN_MAX_S", 0)
     assert await started(f"{registry.address}/a/b:1") == "its manifest cannot be read"
