@@ -26,6 +26,7 @@ READERS = {
     "veil/chain/endpoints/endpoint.py:translated": "a chain's endpoint",
     "veil/chain/endpoints/refusals.py": "a chain's endpoint",
     "veil/chain/reverts.py:from_refusal": "a chain's endpoint",
+    "veil/chain/transactions/judgement.py:judged": "a chain's endpoint",
     "veil/chain/transactions/keystore.py:_decrypted": "eth-keyfile",
     "veil/chain/transactions/remote_signer.py:_is_unknown": "a signing server",
     "veil/cli/diagnosis/cluster_checks.py": "Kubernetes",
@@ -53,7 +54,7 @@ READERS = {
 """Says whose texts each module or function may read."""
 
 _MESSAGE = re.compile(
-    r"""(\b(message|hint|why|note|warning|problem|trouble)|\.said|\['message'\]|\.get\('message'.*\)|\.args\[0\]"""
+    r"""(\b(message|hint|why|cause|note|warning|problem|trouble)|\.said|\['message'\]|\.get\('message'.*\)|\.args\[0\]"""
     r"""|\b(str|repr)\((error|refusal|failure))( or '')?\)?(\.(lower|casefold|strip)\(\))?$"""
 )
 _SENTENCE = re.compile(r"[A-Za-z]+ [a-z]+ [a-z]+")
