@@ -78,7 +78,7 @@ def _served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
     if kind is BARE_POD:
         return _without_instance(obj)
     if kind.resource in (JOBS, DEPLOYMENTS, STATEFULSETS, DAEMONSETS):  # programs read a status as soon as they have created it
-        obj = {"status": {}} | obj
+        obj = {"status": {}, **obj}
     if kind.resource == JOBS:
         return with_defaults(with_uid_labels(jobs.job_of(obj, _succeeded(obj, store)), obj))
     if kind.resource == CORE_NODES:
