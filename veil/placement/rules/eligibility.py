@@ -1,7 +1,8 @@
 """Every node computes from the chain which nodes a round is about, in which order, and by which circuit.
 
 The order comes from a *beacon*: a hash of the round's ID and of the block in which the workload's template last changed. A tie
-falls to the node that comes first in it, so no coordinator can choose whom a tie favours once the round is named.
+falls to the node that comes first in it, so no coordinator can choose whom a tie favours once the round is named. A
+``DrawnOpen`` is ordered by a lot instead (:func:`veil.placement.rules.draws.places_of`).
 
 Everywhere in placement a replica's generation is the template's (:class:`veil.store.rows.ObjectRow`): scaling makes a new
 generation of the workload and leaves its replicas, their rounds, leaves and leases alone.
