@@ -111,7 +111,7 @@ def measure(layout: Layout, period_s: float) -> dict[str, dict[str, Footprint]]:
 
 
 def measure_edge(cluster: "EdgeCluster", period_s: float) -> dict[str, float]:
-    """Returns the figures of a cluster at rest. The founder has one replica too."""
+    """Returns the figures of a cluster at rest."""
     from tests.uses.edge import line_bytes
 
     directory, operators = cluster.kiosk.machine.node_directory, {"edge": cluster.kiosk, "founder": cluster.city}
