@@ -10,11 +10,11 @@ if TYPE_CHECKING:
 class Superseded(NamedTuple):
     """Says which contract is not this release's, and how to replace it."""
 
-    said: str
+    message: str
     todo: str
 
     def __str__(self) -> str:
-        return f"{self.said}: {self.todo}"
+        return f"{self.message}: {self.todo}"
 
 
 def old_governor(address: str) -> Superseded:

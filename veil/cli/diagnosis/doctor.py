@@ -100,7 +100,7 @@ def _through_api(connection: NodeConnection, directory: Path | None) -> Iterator
 
 
 def _table(results: list[CheckResult]) -> Iterator[str]:
-    rows = [[result.check, str(result.level), result.said] for result in results]
+    rows = [[result.check, str(result.level), result.message] for result in results]
     lines = columns(["CHECK", "STATE", "WHAT"], rows)
     yield lines[0]
     for result, line in zip(results, lines[1:], strict=True):
@@ -116,7 +116,7 @@ def _as_json(results: list[CheckResult]) -> dict[str, object]:
         {
             "check": result.check,
             "state": str(result.level),
-            "message": result.said,
+            "message": result.message,
             "todo": result.todo,
             "untrusted": result.untrusted,
         }

@@ -31,7 +31,7 @@ class CheckResult(NamedTuple):
 
     check: str
     level: Level
-    said: str
+    message: str
     todo: str = ""
     untrusted: bool = False
 

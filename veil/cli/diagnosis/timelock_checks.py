@@ -59,7 +59,7 @@ async def _check_governance(chain: RegistryChain, near_block: int) -> AsyncItera
     if not await chain.asks_consent():
         yield CheckResult("registry", Level.WARN, HOLDS_LEAVERS, "a proposer runs `veil registry upgrade`")
     for contract in await superseded(chain, governing):
-        yield CheckResult("registry", Level.WARN, contract.said, contract.todo)
+        yield CheckResult("registry", Level.WARN, contract.message, contract.todo)
     policy = await chain.get_policy()
     if await chain.council() is not None and not names_channel(policy):
         least = "" if STANDBY_CHANNEL.is_in(least_version_in(policy)) else f" --least-version {STANDBY_CHANNEL.version}"

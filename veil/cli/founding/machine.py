@@ -163,7 +163,7 @@ class NewMachine:
         if settings.runtime == "kubernetes":
             yield "a Kubernetes cluster joins by its chart (docs/how-to/join-with-a-kubernetes-cluster.md)"
         elif self.kind is not JoinKind.WITNESS:
-            yield from (f"{result.said}: {result.todo}" for result in runtime_findings(settings) if result.level is Level.FAIL)
+            yield from (f"{result.message}: {result.todo}" for result in runtime_findings(settings) if result.level is Level.FAIL)
         if self.kind is JoinKind.ORGANISATION:
             installed.check_processor()
             if psutil.virtual_memory().total < MEMORY_MIN_GIB << 30:

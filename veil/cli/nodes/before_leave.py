@@ -3,7 +3,7 @@
 import time
 from pathlib import Path
 
-from veil.cli.nodes.cordon import ask, say, waits_in_vain
+from veil.cli.nodes.cordon import ask, drain_timeout_error, print_changes
 from veil.client.blocking import BlockingClient, unix_config
 from veil.errors import Conflict, NodeUnavailable, NotFound
 
@@ -58,9 +58,9 @@ def wait_until_empty(directory: Path, name: str, limit_s: float) -> None:
             else:
                 if not remaining:
                     return
-                last_states = say(remaining, last_states)
+                last_states = print_changes(remaining, last_states)
                 if waited_s >= limit_s:
-                    raise waits_in_vain(
+                    raise drain_timeout_error(
                         name, remaining, limit_s, "run the command again to continue, or add --now to stop them here"
                     )
             time.sleep(POLL_S)

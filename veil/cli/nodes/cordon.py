@@ -70,11 +70,11 @@ def drain(connection: NodeConnection, node: str, timeout: str, force: bool, dire
         _cordon(client, node, cordoned=True)
         last_states: dict[str, str] = {}
         while remaining := (answer := ask(client, node, force=force))["left"]:
-            last_states = say(remaining, last_states)
+            last_states = print_changes(remaining, last_states)
             if time.monotonic() >= deadline_s:
                 guests = "guests still end by their deadlines" if answer.get("forced") else "--force ends guests by a deadline"
                 hint = f"{guests}; `veil node evict` ends one replica; drain again to continue, or `veil node uncordon`"
-                raise waits_in_vain(node, remaining, limit_s, hint)
+                raise drain_timeout_error(node, remaining, limit_s, hint)
             time.sleep(POLL_S)
         while (validator := answer.get("validator")) and validator["state"] == "Withdrawing":  # the node bounds this
             time.sleep(POLL_S)
@@ -96,7 +96,7 @@ def ask(client: "BlockingClient", node: str, *, force: bool = False) -> dict[str
     return answer
 
 
-def say(left: list[dict[str, Any]], said: dict[str, str]) -> dict[str, str]:
+def print_changes(left: list[dict[str, Any]], said: dict[str, str]) -> dict[str, str]:
     """Prints each replica that has left, or whose state differs from ``said``. Returns the present states, for the next call."""
     states = _described(left)
     for name in [name for name in said if name not in states]:
@@ -107,7 +107,7 @@ def say(left: list[dict[str, Any]], said: dict[str, str]) -> dict[str, str]:
     return states
 
 
-def waits_in_vain(node: str, left: list[dict[str, Any]], limit_s: float, hint: str) -> "DeadlineExceeded":
+def drain_timeout_error(node: str, left: list[dict[str, Any]], limit_s: float, hint: str) -> "DeadlineExceeded":
     """Returns the error for a drain that has timed out. ``hint`` says what the user can do besides looking up the reasons."""
     from veil.errors import DeadlineExceeded
 

@@ -13,7 +13,7 @@ from veil.cli.connection import parse_duration
 from veil.cli.consent import consent_as_dealer
 from veil.cli.registry.administration import PATH, directory_option, output_option, print_fields, registry_read
 from veil.cli.registry.epoch_fields import epoch_fields, warn_of_open_marks
-from veil.cli.registry.sealed_marks import check_all_open_marks, check_committee_has_circuits
+from veil.cli.registry.sealed_marks import check_committee_has_circuits, check_members_support_sealed_marks
 from veil.errors import ConfigInvalid
 
 if TYPE_CHECKING:
@@ -221,7 +221,7 @@ async def _ceremony(
     steps = Steps()
     async with registry_read(directory, None) as (chain, projection):
         if plan.seals_marks:
-            check_all_open_marks(directory, projection.members())
+            check_members_support_sealed_marks(directory, projection.members())
         committee = read_committee(committee_file, chain.cluster, projection.members())
         check_committee_has_circuits(directory, projection.members(), committee.peers)
         epoch = next_number(projection, number)

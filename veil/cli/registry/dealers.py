@@ -53,7 +53,7 @@ def check_usable(epoch: "KeyEpoch", projection: "Projection", directory: Path, *
     elif dealers_of(epoch):
         check_all_read_joint(directory, projection.members(), otherwise=otherwise)
     elif epoch.seals_marks:
-        sealed_marks.check_all_open_marks(directory, projection.members(), otherwise=otherwise)
+        sealed_marks.check_members_support_sealed_marks(directory, projection.members(), otherwise=otherwise)
     if not epoch.has_archives:
         sealed_marks.check_committee_has_circuits(directory, projection.members(), epoch.committee, otherwise=otherwise)
 

@@ -37,7 +37,7 @@ def too_old(
     return older_members(member_nodes, since)
 
 
-def check_all_open_marks(directory: Path, members: Mapping[PeerId, "NodeRow"], *, otherwise: str = "") -> None:
+def check_members_support_sealed_marks(directory: Path, members: Mapping[PeerId, "NodeRow"], *, otherwise: str = "") -> None:
     """Raises Conflict, with the names, while a member is too old or the node in ``directory`` has not heard its version.
 
     Raises NodeUnavailable when that node does not answer. ``otherwise`` ends the hint with the command's other way out.
@@ -48,7 +48,7 @@ def check_all_open_marks(directory: Path, members: Mapping[PeerId, "NodeRow"], *
 def check_committee_has_circuits(
     directory: Path, members: Mapping[PeerId, "NodeRow"], committee: Collection[bytes], *, otherwise: str = ""
 ) -> None:
-    """Raises as :func:`check_all_open_marks` does, while one of ``committee`` could not evaluate in a new epoch."""
+    """Raises as :func:`check_members_support_sealed_marks` does, while one of ``committee`` could not evaluate in a new epoch."""
     if committee_members := {peer: row for peer, row in members.items() if peer in committee}:
         epoch_kind, otherwise = "an epoch without compiled circuits", otherwise or OR_OTHER_COMMITTEE
         check_all_run(
@@ -70,7 +70,7 @@ def check_all_run(
     otherwise: str,
     where: str = "every node",
 ) -> None:
-    """Raises as :func:`check_all_open_marks` does while a member lacks ``feature``. ``what`` names the epoch that needs it."""
+    """Raises as :func:`check_members_support_sealed_marks` does while a member lacks ``feature``. ``what`` names the epoch that needs it."""
     from veil.errors import Conflict
 
     if older := too_old(members, nodes_known_to(directory), feature.since):

@@ -109,8 +109,8 @@ def test_a_healthy_node_has_nothing_to_do() -> None:
     own = a_node("n1", HERE, condition("Registered"), condition("FheReady", reason="InClass"), keyEpoch=EPOCH)
     found = told(own, a_node("n2", HERE))
     assert {finding.level for finding in found.values()} == {Level.OK}
-    assert found["KeyEpoch"].said == "epoch 1, parameter set flooded, 2 of 3 decrypt"
-    assert found["Reachable"].said == "all 1 other members are alive"
+    assert found["KeyEpoch"].message == "epoch 1, parameter set flooded, 2 of 3 decrypt"
+    assert found["Reachable"].message == "all 1 other members are alive"
     assert exit_code(list(found.values())) == 0
 
 
@@ -118,7 +118,7 @@ def test_a_member_that_abstains_is_told_with_its_reason_and_what_to_do() -> None
     entry = condition("FheReady", "False", "ClassUnreachable", "this member abstains: no evaluator in the class")
     found = told(a_node("n1", condition("Registered"), entry))
     assert found["FheReady"].level is Level.FAIL
-    assert found["FheReady"].said == "ClassUnreachable: this member abstains: no evaluator in the class"
+    assert found["FheReady"].message == "ClassUnreachable: this member abstains: no evaluator in the class"
     assert found["FheReady"].todo == "let other members evaluate, or hold a ceremony with another committee"
     assert exit_code(list(found.values())) == 2
 
@@ -126,7 +126,7 @@ def test_a_member_that_abstains_is_told_with_its_reason_and_what_to_do() -> None
 @pytest.mark.parametrize(("value", "reason"), [("True", "BySome"), ("False", "ByNobody"), ("False", "NotPublished")])
 def test_a_node_that_peers_cannot_dial_is_told_what_to_set_and_does_not_fail(value: str, reason: str) -> None:
     found = told(a_node("n1", condition("Registered"), condition("Dialled", value, reason, "n2 tried")))
-    assert (found["Dialled"].level, found["Dialled"].said) == (Level.WARN, f"{reason}: n2 tried")
+    assert (found["Dialled"].level, found["Dialled"].message) == (Level.WARN, f"{reason}: n2 tried")
     assert "VEIL_LIBP2P_ANNOUNCE" in found["Dialled"].todo
     assert exit_code(list(found.values())) == 0
 
@@ -137,11 +137,11 @@ def test_members_that_depend_on_one_are_named_at_each_of_them() -> None:
         findings([a_node("n1", HERE, condition("Registered"), in_reach), a_node("n2", HERE, helped), a_node("n3", HERE, helped)])
     )
     (about,) = [finding for finding in hub if finding.level is Level.WARN]
-    assert about.said == "no member can dial n2, n3: other members relay their messages; without n1 they lose each other"
+    assert about.message == "no member can dial n2, n3: other members relay their messages; without n1 they lose each other"
     end = list(
         findings([a_node("n1", HERE, in_reach), a_node("n2", HERE, condition("Registered"), helped), a_node("n3", HERE, helped)])
     )
-    said = [finding.said for finding in end if finding.level is Level.WARN]
+    said = [finding.message for finding in end if finding.level is Level.WARN]
     assert said == ["ByNobody", "no member can dial n3: other members relay their messages; without n1 they lose each other"]
     old = list(findings([a_node("n1", HERE, condition("Registered"), in_reach), a_node("n2", HERE)]))
     assert {finding.level for finding in old} == {Level.OK}
@@ -150,7 +150,7 @@ def test_members_that_depend_on_one_are_named_at_each_of_them() -> None:
 def test_a_key_holder_that_has_left_is_a_warning_with_a_rotation_to_do() -> None:
     left = {"type": "KeyHolders", "status": "False", "reason": "HolderLeft", "message": "1 of 3 have left"}
     (found,) = [one for one in findings([a_node("n1", HERE, condition("Registered"), left)]) if one.level is not Level.OK]
-    assert (found.check, found.level, found.said) == ("KeyHolders", Level.WARN, "HolderLeft: 1 of 3 have left")
+    assert (found.check, found.level, found.message) == ("KeyHolders", Level.WARN, "HolderLeft: 1 of 3 have left")
     assert found.todo.startswith("rotate the keys")
 
 
@@ -164,7 +164,7 @@ def test_members_of_several_versions_are_named() -> None:
     own, second = a_node("n1", HERE, condition("Registered"), version="0.1.0"), a_node("n2", HERE, version="0.1.0")
     assert "Versions" not in told(own, second, a_node("n3", HERE))
     finding = told(own, second, a_node("n3", HERE, version="0.2.0"))["Versions"]
-    assert (finding.level, finding.said) == (Level.WARN, "0.1.0 on n1, n2; 0.2.0 on n3")
+    assert (finding.level, finding.message) == (Level.WARN, "0.1.0 on n1, n2; 0.2.0 on n3")
 
 
 @pytest.mark.parametrize("message", ["HeadMismatch: a gap", "DigestMismatch: another key", "Untrusted: another epoch"])
@@ -186,7 +186,7 @@ def test_members_that_are_away_are_named_and_no_failure_of_this_node() -> None:
     own = a_node("n1", HERE, condition("Registered"))
     found = list(findings([own, a_node("n2", AWAY), a_node("n3", HERE), a_node("n4", AWAY, phase="Gone")]))
     away = [finding for finding in found if finding.check == "Reachable"]
-    assert [(finding.level, finding.said) for finding in away] == [(Level.WARN, "n2 is not reached (SwimDown)")]
+    assert [(finding.level, finding.message) for finding in away] == [(Level.WARN, "n2 is not reached (SwimDown)")]
     assert exit_code(found) == 0
 
 
@@ -194,7 +194,7 @@ def test_a_node_that_members_marked_down_is_named() -> None:
     marked = condition("Eligible", "False", "MarkedDown", "members marked it down")
     own = a_node("n1", HERE, marked, condition("Registered", "False", "MarkedDown", "others marked this node down"))
     found = list(findings([own, a_node("n2", HERE, marked), a_node("n3", HERE, condition("Eligible", "False", "Cordoned"))]))
-    about = [(finding.check, finding.level, finding.said) for finding in found if "down" in finding.said]
+    about = [(finding.check, finding.level, finding.message) for finding in found if "down" in finding.message]
     assert about == [
         ("Registered", Level.FAIL, "MarkedDown: others marked this node down"),
         ("Eligible", Level.WARN, "n2 is marked down on chain"),
@@ -219,7 +219,7 @@ def test_an_epoch_that_shows_the_order_is_a_warning(reported: dict[str, bool]) -
     epoch = {name: value for name, value in EPOCH.items() if name != "sealsMarks"} | reported
     found = told(a_node("n1", condition("Registered"), keyEpoch=epoch))
     finding = found["SealedMarks"]
-    assert (finding.level, "the order of all nodes" in finding.said, "rotate the keys" in finding.todo) == (
+    assert (finding.level, "the order of all nodes" in finding.message, "rotate the keys" in finding.todo) == (
         Level.WARN,
         True,
         True,
@@ -243,7 +243,7 @@ def test_the_dealers_of_the_epoch_are_judged(dealers: list[str], operators: str,
     if dealers:
         nodes[0]["status"]["keyEpoch"] = EPOCH | {"dealers": dealers, "runs": 16}
     found = told(*nodes, a_node("waits", phase="Pending", peerID="stranger", operator="z"))
-    assert (found["KeyDealers"].level, said in found["KeyDealers"].said) == (level, True)
+    assert (found["KeyDealers"].level, said in found["KeyDealers"].message) == (level, True)
     assert exit_code(list(found.values())) == 0
 
 
@@ -295,14 +295,14 @@ async def chain(directory: Path, rpc: FakeRpc) -> dict[str, CheckResult]:
 def test_a_directory_that_is_none_says_which_settings_are_missing(tmp_path: Path) -> None:
     found = local(tmp_path)
     assert list(found) == ["settings"]
-    assert "VEIL_CHAIN_RPC" in found["settings"].said
+    assert "VEIL_CHAIN_RPC" in found["settings"].message
 
 
 def test_a_line_of_the_settings_without_effect_is_named(directory: Path) -> None:
     with (directory / "node.env").open("a") as file:
         file.write("VEIL_LOG_FORMAT: json\n")
     found = local(directory)["settings"]
-    assert (found.level, "node.env:5: " in found.said) == (Level.WARN, True)
+    assert (found.level, "node.env:5: " in found.message) == (Level.WARN, True)
 
 
 def test_keys_that_are_missing_open_or_another_nodes_are_found(directory: Path) -> None:
@@ -314,7 +314,7 @@ def test_keys_that_are_missing_open_or_another_nodes_are_found(directory: Path) 
         file.write("VEIL_NODE_PEERID=12D3KooWother\n")
     assert (local(directory)["keys"].level, local(directory)["keys"].untrusted) == (Level.FAIL, True)
     (directory / "operator.key").unlink()
-    assert "operator.key is missing" in local(directory)["keys"].said
+    assert "operator.key is missing" in local(directory)["keys"].message
 
 
 def test_the_operators_key_is_looked_for_where_the_settings_say(
@@ -324,7 +324,7 @@ def test_the_operators_key_is_looked_for_where_the_settings_say(
     monkeypatch.setenv("VEIL_OPERATOR_KEYSTORE", str(tmp_path / "mine"))
     assert local(directory)["keys"].level is Level.OK
     (tmp_path / "mine").unlink()
-    assert f"{tmp_path / 'mine'} is missing" in local(directory)["keys"].said
+    assert f"{tmp_path / 'mine'} is missing" in local(directory)["keys"].message
     monkeypatch.setenv("VEIL_OPERATOR_KEYSTORE", "http://127.0.0.1:1#0x" + "11" * 20)
     assert local(directory)["keys"].level is Level.OK
 
@@ -337,7 +337,7 @@ def test_a_journal_that_is_damaged_or_has_no_room_is_found(directory: Path, monk
 
     with monkeypatch.context() as patched:
         patched.setattr(local_checks.shutil, "disk_usage", lambda path: Usage(FREE_MIN_BYTES - 1))
-        assert "FREE_MIN_BYTES" in local(directory)["journal"].said
+        assert "FREE_MIN_BYTES" in local(directory)["journal"].message
     (directory / "journal.db").write_bytes(b"no database at all" * 400)
     assert (local(directory)["journal"].level, local(directory)["journal"].untrusted) == (Level.FAIL, True)
     (directory / "journal.db").unlink()
@@ -349,7 +349,7 @@ def test_a_journal_on_a_network_file_system_is_a_warning(directory: Path, monkey
     mounts = [part("server:/x", str(directory.resolve()), "nfs4", ""), part("/dev/sda1", "/", "ext4", "")]
     monkeypatch.setattr(psutil, "disk_partitions", lambda all: mounts)
     found = local(directory)["journal"]
-    assert (found.level, "nfs4" in found.said, "VEIL_DIR" in found.todo) == (Level.WARN, True, True)
+    assert (found.level, "nfs4" in found.message, "VEIL_DIR" in found.todo) == (Level.WARN, True, True)
     mounts.pop(0)
     assert local(directory)["journal"].level is Level.OK
 
@@ -360,7 +360,7 @@ async def test_the_chain_is_asked_directly(directory: Path) -> None:
         ("chain", "contract", "finality", "clock"), Level.OK
     )
     finality = (await chain(directory, FakeRpc(final=False)))["finality"]
-    assert (finality.level, "no finalized block" in finality.said) == (Level.FAIL, True)
+    assert (finality.level, "no finalized block" in finality.message) == (Level.FAIL, True)
     assert "VEIL_FINALITY=latest" in finality.todo
     assert (await chain(directory, FakeRpc(away=True)))["chain"].todo == "start the chain"
     missing = (await chain(directory, FakeRpc(code="0x")))["contract"]
@@ -370,7 +370,7 @@ async def test_the_chain_is_asked_directly(directory: Path) -> None:
 @pytest.mark.parametrize(("age_s", "said"), [(61, "61 s old"), (-121, "clock is behind")])
 async def test_a_block_that_is_old_or_from_the_future_is_told(directory: Path, age_s: float, said: str) -> None:
     finding = (await chain(directory, FakeRpc(age_s)))["clock"]
-    assert (finding.level, said in finding.said) == (Level.WARN if age_s > 0 else Level.FAIL, True)
+    assert (finding.level, said in finding.message) == (Level.WARN if age_s > 0 else Level.FAIL, True)
 
 
 def test_a_runtime_that_takes_no_connections_is_told(directory: Path) -> None:

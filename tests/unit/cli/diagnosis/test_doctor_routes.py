@@ -26,7 +26,7 @@ def found(directory: Path, *routes: str, **values: str) -> list[CheckResult]:
 
 def test_podmans_default_network_is_named_with_what_to_do(tmp_path: Path) -> None:
     (finding,) = found(tmp_path, DEFAULT, ELSEWHERE, PODMAN)
-    assert (finding.level, "10.88.0.0/16 (podman0)" in finding.said) == (Level.WARN, True)
+    assert (finding.level, "10.88.0.0/16 (podman0)" in finding.message) == (Level.WARN, True)
     assert "VEIL_NETWORK_SUBNET" in finding.todo
 
 
@@ -56,5 +56,5 @@ def test_a_route_into_the_pod_network_is_named_unless_it_leads_to_a_container(tm
     container, network = ROUTE.format("veth0", "0200500A", "FFFFFFFF"), "10.80.0.0/12"
     values = {"VEIL_POD_NETWORK": network, "VEIL_NETWORK_SUBNET": "10.99.0.0/24"}
     assert found(tmp_path, DEFAULT, container, **values)[0].level is Level.OK
-    assert "overlaps with 10.88.0.0/16 (podman0)" in found(tmp_path, PODMAN, **values)[0].said
-    assert "overlaps with VEIL_NETWORK_SUBNET" in found(tmp_path, VEIL_POD_NETWORK=network)[0].said
+    assert "overlaps with 10.88.0.0/16 (podman0)" in found(tmp_path, PODMAN, **values)[0].message
+    assert "overlaps with VEIL_NETWORK_SUBNET" in found(tmp_path, VEIL_POD_NETWORK=network)[0].message

@@ -28,7 +28,7 @@ def test_the_socket_of_the_runtime_in_use_is_tried(tmp_path: Path, runtime: str,
     path = tmp_path / "a.sock"
     values = {"VEIL_RUNTIME": runtime, setting: str(path)}
     away = found(tmp_path, **values)
-    assert (away.level, "no such socket" in away.said, setting in away.todo) == (Level.FAIL, True, True)
+    assert (away.level, "no such socket" in away.message, setting in away.todo) == (Level.FAIL, True, True)
     with socket.socket(socket.AF_UNIX) as server:
         server.bind(str(path))
         server.listen()
@@ -37,7 +37,7 @@ def test_the_socket_of_the_runtime_in_use_is_tried(tmp_path: Path, runtime: str,
 
 def test_only_plain_processes_are_called_not_isolated(tmp_path: Path) -> None:
     finding = found(tmp_path, VEIL_RUNTIME="process")
-    assert (finding.level, "isolates nothing" in finding.said) == (Level.WARN, True)
+    assert (finding.level, "isolates nothing" in finding.message) == (Level.WARN, True)
 
 
 def test_what_runs_each_runtime_class_is_asked_for_its_version(tmp_path: Path) -> None:
@@ -52,7 +52,7 @@ def test_what_runs_each_runtime_class_is_asked_for_its_version(tmp_path: Path) -
     gvisor, gone, silent_one, kata = container_checks.findings(tmp_path)
     assert gvisor == CheckResult("runtime class gvisor", Level.OK, "runsc version 1")
     assert [one.level for one in (gone, silent_one, kata)] == [Level.FAIL] * 3
-    assert "containerd-shim-nowhere-v2 is not there" in kata.said
+    assert "containerd-shim-nowhere-v2 is not there" in kata.message
 
 
 def on_debian_12(directory: Path, monkeypatch: pytest.MonkeyPatch, trial: str, **values: str) -> dict[str, CheckResult]:
@@ -68,7 +68,7 @@ def on_debian_12(directory: Path, monkeypatch: pytest.MonkeyPatch, trial: str, *
 def test_a_check_that_could_not_be_made_is_a_warning(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(container_checks, "remembered", AsyncMock(side_effect=RuntimeUnavailable("no answer")))
     write_settings(tmp_path, NEEDED | {"VEIL_CONTAINERD_SOCKET": str(tmp_path)})
-    assert [(one.level, one.said) for one in container_checks.findings(tmp_path)] == [(Level.WARN, "not checked: no answer")]
+    assert [(one.level, one.message) for one in container_checks.findings(tmp_path)] == [(Level.WARN, "not checked: no answer")]
 
 
 @pytest.mark.parametrize(
@@ -79,7 +79,7 @@ def test_an_old_kernel_gets_its_package_and_a_decision(
 ) -> None:
     checks = on_debian_12(tmp_path, monkeypatch, "Invalid argument", VEIL_STRANGERS_AS_ROOT=choice)
     assert "apt install linux-image-6.12-amd64" in checks["containers"].todo
-    assert (checks["strangers"].level, words in checks["strangers"].said) == (level, True)
+    assert (checks["strangers"].level, words in checks["strangers"].message) == (level, True)
 
 
 @pytest.mark.parametrize(
@@ -98,7 +98,7 @@ def test_the_profile_is_named(
     if loaded:
         (tmp_path / "profiles").write_text(f"{loaded}\n")
     check = on_debian_12(tmp_path, monkeypatch, trial)["apparmor"]
-    assert (check.level, words in check.said) == (level, True)
+    assert (check.level, words in check.message) == (level, True)
 
 
 @pytest.mark.parametrize(
@@ -114,7 +114,7 @@ def test_the_profile_is_named(
 )
 def test_a_runtime_that_shows_guests_the_machine_is_named(tmp_path: Path, values: dict[str, str], words: str) -> None:
     (finding,) = view_checks.findings(load_settings(tmp_path, NEEDED | values))
-    assert (finding.level, words in finding.said) == (Level.WARN, True)
+    assert (finding.level, words in finding.message) == (Level.WARN, True)
 
 
 @pytest.mark.parametrize(
@@ -134,4 +134,4 @@ def test_answers_need_a_recent_kernel_and_runc(
     monkeypatch.setattr(answers, "search_path", lambda: str(tmp_path))
     monkeypatch.setattr(os, "uname", lambda: os.uname_result(("Linux", "", kernel, "", "x86_64")))
     (finding,) = view_checks.findings(load_settings(tmp_path, NEEDED))
-    assert (finding.level is Level.OK, words in finding.said) == (words == "their own", True)
+    assert (finding.level is Level.OK, words in finding.message) == (words == "their own", True)
