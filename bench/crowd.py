@@ -31,7 +31,7 @@ from veil.dev.layout import Layout
 from veil.dev.nodes import containerd_of
 from veil.dev.status import status_of
 from veil.errors import NodeUnavailable
-from veil.runtime.daemon import available
+from veil.runtime.daemon import why_unavailable
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.runtime.machine.leftovers import cgroup_roots
 from veil.settings.loading import ENV_FILE, read_env_file, write_settings
@@ -204,7 +204,7 @@ def main() -> None:
     arguments = parser.parse_args()
     if arguments.containers < 1 or arguments.seconds <= 0:
         parser.error("--containers: at least 1; --seconds: over 0")
-    if (reason := available()) is not None:
+    if (reason := why_unavailable()) is not None:
         parser.error(f"cannot run here: {reason}")
     signal.signal(signal.SIGTERM, _end)
     figures = measure(arguments.containers, arguments.seconds, unbounded=arguments.unbounded)

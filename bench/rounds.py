@@ -33,7 +33,7 @@ from veil.client.kubeconfig import KubeConfig
 from veil.dev.layout import Layout
 from veil.dev.status import status_of
 from veil.errors import NodeUnavailable
-from veil.runtime.daemon import available
+from veil.runtime.daemon import why_unavailable
 
 NODES = 3
 NAMESPACE = "default"
@@ -277,7 +277,7 @@ async def _try_once(cluster: Cluster, api: ApiClient, name: str, replicas: int) 
 
 async def measure(replicas: int = 1, rounds: int = 10, runtime: str = "") -> Figure:
     """Medians over ``rounds`` workloads, after one that is not counted."""
-    runtime = runtime or ("process" if available() else "containerd")
+    runtime = runtime or ("process" if why_unavailable() else "containerd")
     load_average = os.getloadavg()[0]
     with Cluster(runtime) as cluster:
         async with cluster.api() as api:
@@ -313,7 +313,7 @@ async def measure(replicas: int = 1, rounds: int = 10, runtime: str = "") -> Fig
 async def measure_burst(workloads: int, replicas: int, runtime: str = "") -> Burst:
     """From the first API call until every replica runs; after one workload that is not counted."""
     load_average = os.getloadavg()[0]
-    with Cluster(runtime or ("process" if available() else "containerd")) as cluster:
+    with Cluster(runtime or ("process" if why_unavailable() else "containerd")) as cluster:
         async with cluster.api() as api:
             await _try_once(cluster, api, "first", replicas)
             before, began_s = cluster.cpu_s(), time.time()

@@ -24,7 +24,7 @@ BRIDGE, BRIDGE_ADDRESS = "docker0", "172.17.0.1/16"
 
 def unavailable() -> str | None:
     """Why a Swarm cannot run here, in words for a person; None if it can."""
-    return daemon.available() or private_dockerd.available() or (None if _program() else "there is no docker command")
+    return daemon.why_unavailable() or private_dockerd.available() or (None if _program() else "there is no docker command")
 
 
 class Swarm:

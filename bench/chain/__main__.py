@@ -39,7 +39,7 @@ from veil.chain.transactions.object_batches import OBJECTS_MAX
 from veil.chain.transactions.receipts import SentReceipt
 from veil.chain.transactions.signer import LocalSigner
 from veil.identity import Identity
-from veil.runtime.daemon import available as unavailable
+from veil.runtime.daemon import why_unavailable as unavailable
 from veil.store.projection import Projection
 from veil.types import Address, ObjectId, namespace_of
 from veil.wire.codec import encode

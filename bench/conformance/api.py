@@ -22,7 +22,7 @@ from veil.dev.layout import Layout
 from veil.dev.settings import DevPlan
 from veil.dev.steps import Steps
 from veil.dev.up import up
-from veil.runtime.daemon import available
+from veil.runtime.daemon import why_unavailable
 
 PAGE = CHECKOUT / "docs/reference/conformance.md"
 LOGS = CHECKOUT / ".artifacts/conformance-api"
@@ -43,7 +43,7 @@ API_SERVICE = "{apiVersion: v1, kind: Service, metadata: {name: kubernetes}, spe
 
 def unrunnable() -> str | None:
     """Returns why the suite cannot run here, in words for a person; None if it can."""
-    return unbuilt() or available()
+    return unbuilt() or why_unavailable()
 
 
 @contextmanager

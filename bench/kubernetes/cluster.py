@@ -43,7 +43,7 @@ def unavailable() -> str | None:
         return f"not installed: {', '.join(missing)} (`make .setup/kubernetes` fetches them; or set VEIL_TEST_KUBERNETES)"
     if not (daemons.CNI_PLUGINS / "bridge").exists():
         return f"no CNI plugins in {daemons.CNI_PLUGINS} (Debian package containernetworking-plugins)"
-    return daemon.available()
+    return daemon.why_unavailable()
 
 
 @dataclass(frozen=True, slots=True)

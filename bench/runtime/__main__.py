@@ -30,7 +30,7 @@ from bench.runtime.peers import Peers, at_once, ctr_is_here, docker, start
 from tests.integration.runtime.unpacked import runsc
 from veil.agent.executor import STARTS_AT_ONCE
 from veil.agent.plan.keys import container_id
-from veil.runtime.daemon import available
+from veil.runtime.daemon import why_unavailable
 from veil.runtime.ports import ContainerState
 from veil.types import LogOptions, ReplicaKey
 
@@ -373,7 +373,7 @@ def main() -> None:
     arguments = parser.parse_args()
     if arguments.starts < 1 or arguments.instances < WIDE or arguments.idle_s <= 0 or arguments.relist < 0:
         parser.error(f"--starts: at least 1; --instances: at least {WIDE}; --idle-s: over 0; --relist: at least 0")
-    if (reason := available()) is not None or (reason := None if ctr_is_here() else "no ctr here") is not None:
+    if (reason := why_unavailable()) is not None or (reason := None if ctr_is_here() else "no ctr here") is not None:
         parser.error(f"cannot run here: {reason}")
 
     def say(what: str) -> None:

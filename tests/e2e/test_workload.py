@@ -12,7 +12,7 @@ import pytest
 from tests.e2e.cluster.dev_cluster import PATIENCE, PATIENCE_S, ROOT, Cluster
 from tests.e2e.cluster.names import HOME, IS_FOUNDED
 from tests.waiting import eventually
-from veil.runtime.daemon import available
+from veil.runtime.daemon import why_unavailable
 
 pytestmark = pytest.mark.e2e
 
@@ -55,7 +55,7 @@ def test_hello_runs_and_goes(cluster: Cluster) -> None:
     assert cluster.veil("get", "workload", "hello", check=False).returncode == 1
 
 
-@pytest.mark.skipif(available() is not None, reason=f"plain processes ran in place of containers: {available()}")
+@pytest.mark.skipif(why_unavailable() is not None, reason=f"plain processes ran in place of containers: {why_unavailable()}")
 def test_containerd_runs_a_replica_apart_from_the_machine(cluster: Cluster, manifest: Callable[..., Path]) -> None:
     cluster.veil("apply", "-f", str(manifest("apart")))
     cluster.veil("wait", "workload/apart", "--for=condition=Available", "--timeout", PATIENCE)

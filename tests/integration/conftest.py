@@ -36,7 +36,7 @@ def archive(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.fixture(scope="module")
 def private(tmp_path_factory: pytest.TempPathFactory) -> Iterator[PrivateContainerd]:
     """Runs for the tests of one module; skips them with the reason where containerd cannot run."""
-    if (reason := daemon.available()) is not None:
+    if (reason := daemon.why_unavailable()) is not None:
         pytest.skip(reason)
     directory = tmp_path_factory.mktemp("ctrd")
     one = PrivateContainerd(directory / "d", directory / "containerd.log")

@@ -12,7 +12,7 @@ from tests.organisations.founders import Founders
 from tests.organisations.installed import install
 from tests.organisations.organisations import Organisations
 from tests.storms.cluster import machines
-from veil.runtime.daemon import available
+from veil.runtime.daemon import why_unavailable
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
@@ -24,7 +24,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 @pytest.fixture
 def programs() -> Iterator[Path]:
     """The folder with the installed `veil`."""
-    if lacking := available():
+    if lacking := why_unavailable():
         pytest.skip(f"needs machines of its own: {lacking}")
     directory = Path(tempfile.mkdtemp(prefix="veil-installed-"))
     yield install(directory)

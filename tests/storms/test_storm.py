@@ -13,14 +13,14 @@ from tests.seeds import SEED
 from tests.storms.cluster import Cluster, machines
 from tests.storms.figures import LONG, SHORT, Figures
 from tests.storms.storm import Storms
-from veil.runtime.daemon import available
+from veil.runtime.daemon import why_unavailable
 
 MINUTES = float(os.environ.get("STORM_MINUTES", "0"))
 FIGURES = replace(LONG, lasts_s=60 * MINUTES) if MINUTES else SHORT
 
 pytestmark = [
     pytest.mark.e2e,
-    pytest.mark.skipif(available() is not None, reason=f"needs machines of its own: {available()}"),
+    pytest.mark.skipif(why_unavailable() is not None, reason=f"needs machines of its own: {why_unavailable()}"),
 ]
 
 

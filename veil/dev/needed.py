@@ -16,7 +16,7 @@ from veil.dev.steps import Steps
 from veil.errors import ConfigInvalid, LimitExceeded, VeilError
 from veil.fhe.evaluation import installed
 from veil.members_chain.programs.install import GO_HINT, missing_programs
-from veil.runtime.daemon import available
+from veil.runtime.daemon import why_unavailable
 from veil.runtime.images.busybox import find_busybox
 
 MIB = 1 << 20
@@ -78,7 +78,7 @@ def _free_bytes() -> int:
 
 
 def _check_containerd() -> None:
-    if reason := available():
+    if reason := why_unavailable():
         raise ConfigInvalid(
             f"containerd cannot run here: {reason}",
             hint="run as root, or try `--runtime process` (plain processes, nothing isolated)",

@@ -52,7 +52,7 @@ the agent.
 """
 
 
-def available() -> str | None:
+def why_unavailable() -> str | None:
     """Returns why containerd cannot run here, in words for a person; None if it can."""
     if os.geteuid() != 0:
         return "containerd needs root"
@@ -100,7 +100,7 @@ class PrivateContainerd:
 
     async def start(self) -> int:
         """Starts the daemon if it does not run, and returns its pid once it accepts connections. Raises RuntimeUnavailable."""
-        if (reason := available()) is not None:
+        if (reason := why_unavailable()) is not None:
             raise RuntimeUnavailable(f"containerd cannot run here: {reason}", hint="use the process runtime instead")
         process = self.process
         if process is None:

@@ -23,7 +23,7 @@ def listener(path: Path) -> int | None:
     return pid if pid > 1 and pid != os.getpid() else None
 
 
-def away(socket: Path, whose: str, setting: str, why: str = "") -> RuntimeUnavailable:
+def unreachable_error(socket: Path, whose: str, setting: str, why: str = "") -> RuntimeUnavailable:
     """Returns the error for a socket that does not answer.
 
     ``whose`` names the program, and ``setting`` the setting with the socket's path. ``why`` is the failure that the caller saw.

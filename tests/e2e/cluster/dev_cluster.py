@@ -199,6 +199,6 @@ def kill(cluster: Cluster, name: str) -> None:
 
 def chosen_runtime() -> str:
     """containerd where it can run; plain processes elsewhere."""
-    from veil.runtime.daemon import available
+    from veil.runtime.daemon import why_unavailable
 
-    return "process" if available() else "containerd"
+    return "process" if why_unavailable() else "containerd"

@@ -29,7 +29,7 @@ FILL = "dd if=/dev/zero of=/full bs=64k 2>/dev/null; dd if=/dev/zero of=/fuller 
 @pytest.fixture
 def small(tmp_path: Path) -> Iterator[PrivateContainerd]:
     """A containerd with all it has on one small file system."""
-    if (reason := daemon.available()) is not None:
+    if (reason := daemon.why_unavailable()) is not None:
         pytest.skip(reason)
     directory = tmp_path / "d"
     directory.mkdir()

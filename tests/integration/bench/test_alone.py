@@ -3,7 +3,7 @@
 import pytest
 
 from tests.integration.bench.short_runs import ALONE, run
-from veil.runtime.daemon import available
+from veil.runtime.daemon import why_unavailable
 
 WITH_CONTAINERS = ("bench.crowd", "bench.runtime", "bench.runtime.guest_start")
 
@@ -11,7 +11,7 @@ WITH_CONTAINERS = ("bench.crowd", "bench.runtime", "bench.runtime.guest_start")
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("name", ALONE)
 def test_the_command_runs(name: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
-    if name in WITH_CONTAINERS and (reason := available()):
+    if name in WITH_CONTAINERS and (reason := why_unavailable()):
         pytest.skip(reason)
     run(name, ALONE[name], monkeypatch)
     assert ALONE[name].prints in capsys.readouterr().out

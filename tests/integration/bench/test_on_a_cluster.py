@@ -11,14 +11,14 @@ from bench.scale.cluster import ScaleCluster
 from bench.scale.steps import Trial
 from tests.integration.bench.short_runs import ON_A_CLUSTER, run
 from veil.dev.layout import Layout
-from veil.runtime.daemon import available
+from veil.runtime.daemon import why_unavailable
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
 
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[Cluster]:
-    if reason := available():
+    if reason := why_unavailable():
         pytest.skip(reason)
     with Cluster("containerd", options=()) as started:
         yield started

@@ -7,11 +7,11 @@ import tempfile
 import pytest
 
 from tests.integration.guardian.sandbox import ROOT
-from veil.runtime.daemon import available
+from veil.runtime.daemon import why_unavailable
 
 pytestmark = [
     pytest.mark.runtime,
-    pytest.mark.skipif(available() is not None, reason=f"no containers here: {available()}"),
+    pytest.mark.skipif(why_unavailable() is not None, reason=f"no containers here: {why_unavailable()}"),
 ]
 
 NAMESPACES = ("--mount", "--net", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc")

@@ -29,7 +29,7 @@ def available() -> str | None:
 @contextmanager
 def running(directory: Path, *, bridge: str = "") -> "Iterator[PrivateDockerd]":
     """One with a containerd of its own, both in ``directory``; skips the test with the reason where that cannot be."""
-    if (reason := daemon.available() or available()) is not None:
+    if (reason := daemon.why_unavailable() or available()) is not None:
         pytest.skip(reason)
     below = PrivateContainerd(directory / "c", directory / "containerd.log")
     asyncio.run(below.start())

@@ -85,7 +85,7 @@ class Node:
 
 @pytest.fixture
 async def node(tmp_path: Path, archive: Path) -> AsyncIterator[Node]:
-    if (reason := daemon.available()) is not None:
+    if (reason := daemon.why_unavailable()) is not None:
         pytest.skip(reason)
     one = Node(tmp_path, archive)
     await one.up()
@@ -370,7 +370,7 @@ async def test_a_container_is_started_again_after_its_daemon_was_stopped(node: N
 
 async def test_a_daemon_of_an_earlier_release_gets_user_namespaces_once_all_has_ended(tmp_path: Path, archive: Path) -> None:
     """It has the roots of its containers below its own directory, which is closed to whoever is nobody."""
-    if (reason := daemon.available()) is not None:
+    if (reason := daemon.why_unavailable()) is not None:
         pytest.skip(reason)
     one = Node(tmp_path, archive)
     (one.daemon.directory / "state").mkdir(parents=True)

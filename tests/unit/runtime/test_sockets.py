@@ -10,7 +10,7 @@ import pytest
 
 from veil.errors import RuntimeUnavailable
 from veil.runtime.docker import DockerRuntime, driver
-from veil.runtime.sockets import away
+from veil.runtime.sockets import unreachable_error
 
 
 @pytest.fixture
@@ -21,11 +21,14 @@ def path(tmp_path: Path) -> Path:
 
 
 def test_one_that_is_there_and_silent(path: Path) -> None:
-    assert away(path, "containerd", "VEIL_X", "UNAVAILABLE").message == f"containerd at {path} does not answer (UNAVAILABLE)"
+    assert (
+        unreachable_error(path, "containerd", "VEIL_X", "UNAVAILABLE").message
+        == f"containerd at {path} does not answer (UNAVAILABLE)"
+    )
 
 
 def test_one_that_is_not_there(tmp_path: Path) -> None:
-    error = away(tmp_path / "none", "containerd", "VEIL_X")
+    error = unreachable_error(tmp_path / "none", "containerd", "VEIL_X")
     assert "no such socket" in error.message
     assert "VEIL_X" in error.hint
 
@@ -33,7 +36,7 @@ def test_one_that_is_not_there(tmp_path: Path) -> None:
 def test_one_that_is_closed_to_this_user(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "access", lambda *_: False)
     path.chmod(0o660)
-    error = away(path, "containerd", "VEIL_X")
+    error = unreachable_error(path, "containerd", "VEIL_X")
     assert f"permission denied to user {os.geteuid()}; it belongs to user" in error.message
     assert "(mode 660)" in error.message
     assert "as root" in error.hint

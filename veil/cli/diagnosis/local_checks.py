@@ -31,7 +31,7 @@ from veil.members_chain.files import ChainFiles
 from veil.mesh.addresses import check_peer_id, parse_announce, parse_bootstrap, parse_listen
 from veil.node.chain_follower import CLOCK_OFF_MAX_S, SILENCE_MAX_S
 from veil.node.conditions.disk import FREE_MIN_BYTES
-from veil.runtime.sockets import away
+from veil.runtime.sockets import unreachable_error
 from veil.settings.loading import ENV_FILE, env_lines, load_settings
 from veil.settings.node import NodeSettings
 from veil.types import Address
@@ -219,7 +219,7 @@ def runtime_findings(settings: NodeSettings) -> Iterator[CheckResult]:
         try:
             probe.connect(str(path))
         except OSError as error:
-            problem = away(path, service, setting, error.strerror or str(error))
+            problem = unreachable_error(path, service, setting, error.strerror or str(error))
             yield CheckResult("runtime", Level.FAIL, problem.message, problem.hint)
             return
     yield CheckResult("runtime", Level.OK, f"{path} accepts connections")

@@ -19,7 +19,7 @@ import grpc.aio
 
 from veil.errors import AlreadyExists, Conflict, ContainerFailed, NotFound, RuntimeUnavailable, VeilError
 from veil.runtime.containerd.schema import method
-from veil.runtime.sockets import away
+from veil.runtime.sockets import unreachable_error
 from veil.types import rfc3339
 
 COLLECT_DEADLINE_S = 120.0
@@ -119,7 +119,7 @@ class ContainerdConnection:
 
 
 def unreachable(socket: Path, why: str = "") -> RuntimeUnavailable:
-    return away(socket, "containerd", "VEIL_CONTAINERD_SOCKET", why)
+    return unreachable_error(socket, "containerd", "VEIL_CONTAINERD_SOCKET", why)
 
 
 def translate(error: grpc.aio.AioRpcError, what: str, socket: Path) -> VeilError:

@@ -69,7 +69,7 @@ from veil.runtime.containerd.records import (
 from veil.runtime.containerd.schema import message
 from veil.runtime.containerd.sessions import open_session
 from veil.runtime.containerd.sharing import SharedNamespaces
-from veil.runtime.containerd.shims import bury, remove_bundle
+from veil.runtime.containerd.shims import remove_bundle, remove_remains
 from veil.runtime.containerd.spec import User, resources, runtime_spec
 from veil.runtime.containerd.tasks import Task, Tasks, spec_any
 from veil.runtime.containerd.user import ImageUsers
@@ -556,7 +556,7 @@ class ContainerdRuntime:
                 await self._end(id, signal.SIGKILL, KILL_DEADLINE_S)
                 with contextlib.suppress(NotFound):
                     await self._delete_task(id)
-        await asyncio.to_thread(bury, self._socket, self._namespace, id, self._groups.find(id))
+        await asyncio.to_thread(remove_remains, self._socket, self._namespace, id, self._groups.find(id))
 
     async def _create_task(self, record: Any, mounts: Any) -> None:
         """Creates the record's task, and removes what an earlier one has left in its way.
@@ -570,7 +570,7 @@ class ContainerdRuntime:
             try:
                 await self._create_task_cleanly(record, mounts, logs)
             except BundleLeft as left:
-                await asyncio.to_thread(bury, self._socket, self._namespace, id, self._groups.find(id))
+                await asyncio.to_thread(remove_remains, self._socket, self._namespace, id, self._groups.find(id))
                 await asyncio.to_thread(remove_bundle, left.bundle, self._namespace, id)
                 await self._create_task_cleanly(record, mounts, logs)
 
@@ -599,7 +599,7 @@ class ContainerdRuntime:
         if layer := record.labels.get(LAYER, ""):
             mounts = with_layer_in(Path(layer), mounts)
         if self._views is not None:
-            self._views.lay(spec, int(record.labels.get(CPU_MILLI, "") or 0))
+            self._views.write_files(spec, int(record.labels.get(CPU_MILLI, "") or 0))
         return stage_mounts(spec, mounts)
 
     async def _delete_task(self, id: str) -> None:

@@ -24,7 +24,7 @@ def socket_of(daemon_socket: Path, namespace: str, id: str) -> Path:
     return SOCKETS / hashlib.sha256(str(daemon_socket / namespace / id).encode()).hexdigest()
 
 
-def bury(daemon_socket: Path, namespace: str, id: str, cgroup: str) -> None:
+def remove_remains(daemon_socket: Path, namespace: str, id: str, cgroup: str) -> None:
     """Kills and removes what is left of a container whose task containerd does not know. Blocks.
 
     A shim that ends as it should removes its socket. If the socket is still there, either the shim was killed, or containerd was

@@ -14,7 +14,7 @@ from typing import Any
 import aiohttp
 
 from veil.errors import Conflict, ContainerFailed, NotFound
-from veil.runtime.sockets import away
+from veil.runtime.sockets import unreachable_error
 
 API_VERSION = (1, 41)
 """The driver speaks this version, unless the daemon's oldest version is newer."""
@@ -99,7 +99,7 @@ class DockerConnection:
                 yield response
         except (aiohttp.ClientError, OSError, TimeoutError) as error:
             self._path = ""
-            raise away(self.socket, "the Docker API", "VEIL_DOCKER_SOCKET", repr(error)) from error
+            raise unreachable_error(self.socket, "the Docker API", "VEIL_DOCKER_SOCKET", repr(error)) from error
 
 
 async def frames(stream: aiohttp.StreamReader | asyncio.StreamReader) -> AsyncIterator[tuple[int, bytes]]:

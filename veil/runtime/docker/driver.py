@@ -42,7 +42,7 @@ from veil.runtime.ports import (
     Stats,
 )
 from veil.runtime.signals import stop_signal
-from veil.runtime.sockets import away
+from veil.runtime.sockets import unreachable_error
 
 CONNECT_DEADLINE_S = 15.0
 KILL_DEADLINE_S = 15.0
@@ -79,7 +79,7 @@ class DockerRuntime:
         except BaseException as error:
             await self._connection.close()
             if isinstance(error, TimeoutError):
-                raise away(self._socket, "the Docker API", "VEIL_DOCKER_SOCKET") from None
+                raise unreachable_error(self._socket, "the Docker API", "VEIL_DOCKER_SOCKET") from None
             raise
         for inspected in await self._inspect_all():
             if view(inspected).state is not ContainerState.CREATED:

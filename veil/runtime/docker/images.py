@@ -14,7 +14,7 @@ from typing import IO
 
 from veil.errors import Conflict, Forbidden, ImageUnavailable, NotFound, RuntimeFailed
 from veil.runtime.docker.connection import DockerConnection
-from veil.runtime.images.credentials import RegistryLogin, elsewhere, usable
+from veil.runtime.images.credentials import RegistryLogin, credential_helper_hint, usable
 from veil.runtime.images.layout import LayoutSource
 from veil.runtime.images.oci import Manifest, resolve
 from veil.runtime.images.pull_policy import PULL_MAX_S, PullPolicy, asks_again, never_pulled, not_from_home
@@ -201,7 +201,7 @@ def _auth(login: RegistryLogin, registry: str) -> str:
 
 
 def _not_pulled(reference: ImageReference, why: str, login: RegistryLogin | None) -> ImageUnavailable:
-    message = f"image {reference} cannot be fetched: {why[:200]}{elsewhere(login)}"
+    message = f"image {reference} cannot be fetched: {why[:200]}{credential_helper_hint(login)}"
     return ImageUnavailable(message, hint="check its name and the registry's login")
 
 

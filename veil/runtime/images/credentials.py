@@ -53,7 +53,7 @@ def usable(login: RegistryLogin | None) -> RegistryLogin | None:
     return None if login is None or login.program else login
 
 
-def elsewhere(login: RegistryLogin | None) -> str:
+def credential_helper_hint(login: RegistryLogin | None) -> str:
     """Returns a remark for an error message that names the program which keeps the login; empty if no program does."""
     if login is None or not login.program:
         return ""

@@ -20,7 +20,7 @@ from veil.errors import DigestMismatch, Forbidden, ImageUnavailable, LimitExceed
 from veil.outbound.answers import ServerAnswer
 from veil.outbound.hosts import Hosts
 from veil.outbound.sessions import Requests
-from veil.runtime.images.credentials import RegistryLogin, elsewhere, usable
+from veil.runtime.images.credentials import RegistryLogin, credential_helper_hint, usable
 from veil.runtime.images.known_manifests import KnownManifests
 from veil.runtime.images.oci import INDEX_TYPES, MANIFEST_TYPES, MAX_MANIFEST_BYTES, Descriptor, sha256
 from veil.runtime.images.reference import ImageReference, check_registry, is_loopback
@@ -108,7 +108,7 @@ class RegistrySource:
         """Tells a mirror of several registries which one is meant, as containerd does."""
         self._known = known or KnownManifests()
         self._login = usable(login)
-        self._login_hint = elsewhere(login)
+        self._login_hint = credential_helper_hint(login)
         self._authorization = ""
         self._requests = Requests(hosts, connect_s=CONNECT_TIMEOUT_S, silence_s=READ_TIMEOUT_S)
 

@@ -21,7 +21,7 @@ from veil.runtime.machine.cni import VERSION, Attachment
 from veil.runtime.machine.forwarding import forward_packets, ignore_routers, lead_localhost
 from veil.runtime.machine.leases import INTERFACE, Leases
 from veil.runtime.machine.netlink import ACK, CREATE_NEW, NetlinkMessage, ask, attribute, open_socket
-from veil.runtime.machine.netns import in_namespace, to_the_end
+from veil.runtime.machine.netns import in_namespace, run_to_completion
 from veil.runtime.ports import PortMapping
 
 log = logging.getLogger(__name__)
@@ -64,7 +64,7 @@ class Links:
         try:
             async with self._making:
                 block = self._block()
-                address, subnet = await to_the_end(
+                address, subnet = await run_to_completion(
                     lambda: self._attach(id, namespace, name, block, has_ports=bool(ports), own=own), name
                 )
         except OSError as error:
@@ -87,7 +87,7 @@ class Links:
         """
         try:
             async with self._removing:
-                await to_the_end(lambda: self._detach(id, namespace), f"link of {id}")
+                await run_to_completion(lambda: self._detach(id, namespace), f"link of {id}")
         except OSError as error:
             raise ContainerFailed(f"the link of {id} cannot be removed: {error}", hint="see `ip link` and `dmesg`") from error
 
@@ -160,7 +160,7 @@ async def put_address_first(namespace: Path, first: IPv4Address, link: IPv4Addre
                 _route(index, IPv4Network("0.0.0.0/0"), _SCOPE_UNIVERSE, via),
             )
 
-    await to_the_end(change, f"address in {namespace}")
+    await run_to_completion(change, f"address in {namespace}")
 
 
 def _route_socket() -> socket.socket:

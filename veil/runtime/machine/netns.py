@@ -106,7 +106,7 @@ def _set_up_own() -> None:
         Path("/proc/sys", *name.split(".")).write_text(value)
 
 
-async def to_the_end(work: Callable[[], T], name: str) -> T:
+async def run_to_completion(work: Callable[[], T], name: str) -> T:
     """Runs ``work`` by :func:`in_new_thread`. A caller that is cancelled waits for it, so that it can clean up after it."""
     running = asyncio.wrap_future(in_new_thread(work, name))
     try:

@@ -26,7 +26,7 @@ from veil.errors import ContainerFailed, NotFound
 from veil.processes import subprocesses
 from veil.runtime.machine import netlink
 from veil.runtime.machine.netlink import NetlinkMessage
-from veil.runtime.machine.netns import in_namespace, in_new_thread, to_the_end
+from veil.runtime.machine.netns import in_namespace, in_new_thread, run_to_completion
 
 PROGRAM = "nft"
 DEADLINE_S = 30.0
@@ -95,7 +95,7 @@ class FirewallTable:
 
 async def load_into(namespace: Path, tables: str) -> None:
     """Adds tables to another network namespace, with which they end. Raises NotFound, ContainerFailed, OSError."""
-    await to_the_end(lambda: in_namespace(namespace, lambda: asyncio.run(_nft("-f", "-", given=tables))), "nftables")
+    await run_to_completion(lambda: in_namespace(namespace, lambda: asyncio.run(_nft("-f", "-", given=tables))), "nftables")
 
 
 def may_have_table(name: str) -> bool:
@@ -139,7 +139,7 @@ async def _delete(kernel: socket.socket, names: Iterable[str]) -> None:
     if tables:
         changes = [NetlinkMessage(kind, table) for table in tables for kind in (_NEW_TABLE, _DELETE_TABLE)]
         batch = NetlinkMessage(_BATCH_BEGIN, _BATCH, 0), *changes, NetlinkMessage(_BATCH_END, _BATCH, 0)
-        await to_the_end(lambda: netlink.ask(kernel, *batch), "nftables")
+        await run_to_completion(lambda: netlink.ask(kernel, *batch), "nftables")
 
 
 def _table_of(message: NetlinkMessage) -> str:

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from veil.errors import ImageUnavailable
-from veil.runtime.images.credentials import Logins, elsewhere, usable
+from veil.runtime.images.credentials import Logins, credential_helper_hint, usable
 from veil.types import Secret
 
 ANN = {"auth": "YW5uOm9wZW4gc2VzYW1l"}
@@ -70,14 +70,14 @@ def test_how_a_login_is_written(entry: dict[str, str]) -> None:
 def test_without_a_login_an_image_is_asked_for_by_nobody(document: dict[str, Any], program: str) -> None:
     """So that public ones can be had. Where a program keeps the login, the message to who is refused says which."""
     assert found("r.io", **document) is None
-    assert (program or "None") in elsewhere(Logins((Secret(json.dumps(document).encode()),)).find("r.io")) + "None"
+    assert (program or "None") in credential_helper_hint(Logins((Secret(json.dumps(document).encode()),)).find("r.io")) + "None"
 
 
 def test_a_login_that_is_here_goes_before_a_program_that_has_one() -> None:
     texts = ({"credHelpers": {"r.io": "ecr-login"}}, {"auths": {"r.io": ANN}})
     login = Logins(tuple(Secret(json.dumps(text).encode()) for text in texts)).find("r.io")
     assert login is not None
-    assert (login.username, elsewhere(login)) == ("ann", "")
+    assert (login.username, credential_helper_hint(login)) == ("ann", "")
 
 
 def test_an_entry_that_is_none_is_refused() -> None:

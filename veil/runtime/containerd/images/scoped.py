@@ -39,7 +39,7 @@ async def unpack_scoped(
             async with connection.lease(collects=True) as short_lease:
                 await _write(connection, source, layer, short_lease)
                 await snapshots.unpack(layer, diff_id, parent, lease=lease, room=room, scope=reference.scope)
-        room = await snapshots.less(room, chain)
+        room = await snapshots.room_after(room, chain)
     salted = _salted(config)
     await _write(connection, source, salted.config, lease)
     return salted, chain

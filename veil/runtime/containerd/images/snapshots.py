@@ -123,7 +123,7 @@ class Snapshots:
             return ImageRoom(least_free_bytes(free_bytes, self._image_max_bytes), None)
         return ImageRoom(least_free_bytes(free_bytes, free_bytes), min(most_bytes, self._image_max_bytes))
 
-    async def less(self, room: ImageRoom, key: str) -> ImageRoom:
+    async def room_after(self, room: ImageRoom, key: str) -> ImageRoom:
         """Returns the room that a snapshot leaves. Raises ImageUnavailable if it takes more than there is."""
         if room.left_bytes is None:
             return room
@@ -175,7 +175,7 @@ class Snapshots:
                 if (free_bytes := await self._free_bytes()) < room.least_free_bytes:
                     raise too_large()
                 if room.left_bytes is not None and was_free_bytes - free_bytes > room.left_bytes:
-                    await self.less(room, key)  # only then, because it walks through all the layer's files
+                    await self.room_after(room, key)  # only then, because it walks through all the layer's files
         finally:
             applying.cancel()
             await asyncio.gather(applying, return_exceptions=True)

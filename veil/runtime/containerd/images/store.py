@@ -264,7 +264,7 @@ class ContainerdImages:
         chain, room = "", await self._snapshots.room(most_bytes)
         for layer, diff_id in zip(manifest.layers, diff_ids, strict=True):
             chain = await self._snapshots.unpack(layer, diff_id, chain, lease=lease, room=room)
-            room = await self._snapshots.less(room, chain)
+            room = await self._snapshots.room_after(room, chain)
         return chain
 
     async def _store_manifest(self, manifest: Manifest, chain: str, lease: str) -> None:

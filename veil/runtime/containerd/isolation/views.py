@@ -111,7 +111,7 @@ class Views:
         source = self._containers / id / os.path.basename(place)
         return {"destination": place, "type": "bind", "source": str(source), "options": list(OPTIONS)}
 
-    def lay(self, spec: Mapping[str, Any], cpu_milli: int) -> None:
+    def write_files(self, spec: Mapping[str, Any], cpu_milli: int) -> None:
         """Writes a container's files before it is made from ``spec``, if it has any. Raises OSError, ContainerFailed."""
         sources = {mount["destination"]: Path(mount["source"]) for mount in spec["mounts"] if is_own(mount)}
         if not sources:
