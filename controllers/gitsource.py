@@ -32,7 +32,7 @@ from veil.errors import InvalidInput
 from veil.gitops.cluster import Cluster, SyncApi, owned_by
 from veil.gitops.deletion import SourceDeletion
 from veil.gitops.sync import Syncer
-from veil.gitops.unforeseen import foreseen
+from veil.gitops.unforeseen import as_veil_error
 from veil.kube_rules.duration import parse_duration
 from veil.manifest.withheld import withheld_from
 from veil.settings.values import hosts, paths
@@ -105,7 +105,7 @@ class GitSourceController:
         try:
             pause_s = await self._sync(key, followed.backoff)
         except Exception as error:  # noqa: BLE001 - logged; the source is followed on
-            foreseen_error = foreseen(error)
+            foreseen_error = as_veil_error(error)
             log.warning("GitSource %s/%s: %s: %s", key.namespace, key.name, foreseen_error.reason, foreseen_error.message)
             pause_s = followed.backoff.failed()
         finally:

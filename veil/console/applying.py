@@ -39,7 +39,7 @@ async def respond(request: web.Request, node: Upstream, namespace: str) -> web.R
         try:
             problem = await _apply(obj, manifest.written_as, node, source=request.remote or "", dry_run=dry_run)
         except FAILURES as error:
-            return refusal(503, node.away(error).message)
+            return refusal(503, node.unreachable_error(error).message)
         if problem:
             errors.append(f"{name}: {problem}")
         else:
@@ -58,7 +58,7 @@ async def show(request: web.Request, node: Upstream) -> web.Response:
         async with node.ask("GET", resource.path(namespace, name)) as answer:
             content = await answer.read()
     except FAILURES as error:
-        return refusal(503, node.away(error).message)
+        return refusal(503, node.unreachable_error(error).message)
     obj = msgspec.json.decode(content)
     if answer.status != 200:
         return refusal(answer.status, obj["message"])

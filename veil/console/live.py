@@ -83,7 +83,7 @@ async def _watch(socket: web.WebSocketResponse, node: Upstream, name: str, path:
                     continue
                 problem = await _refused(answer)
         except FAILURES as error:
-            problem = node.away(error).message
+            problem = node.unreachable_error(error).message
         await _say(socket, name, {"type": "AWAY", "message": problem})
         await asyncio.sleep(backoff.failed())
 
@@ -100,7 +100,7 @@ async def _read_log(socket: web.WebSocketResponse, node: Upstream, name: str, pa
             else:
                 problem = await _refused(answer)
     except FAILURES as error:
-        problem = node.away(error).message
+        problem = node.unreachable_error(error).message
     await _say(socket, name, {"type": "END", "message": problem})
 
 

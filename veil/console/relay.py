@@ -48,7 +48,7 @@ async def pass_on(request: web.Request, node: Upstream) -> web.StreamResponse:
             return response
     except FAILURES as error:
         if response is None:
-            return refusal(503, node.away(error, is_write=request.method != "GET").message)
+            return refusal(503, node.unreachable_error(error, is_write=request.method != "GET").message)
         if request.transport is not None:
             request.transport.abort()  # a proper end would make half an answer look whole
         return response
@@ -71,7 +71,7 @@ async def _connect(request: web.Request, node: Upstream) -> web.StreamResponse:
                 await page.close()
             return page
     except FAILURES as error:
-        return refusal(503, node.away(error).message)
+        return refusal(503, node.unreachable_error(error).message)
 
 
 async def _pump(source: web.WebSocketResponse | ClientWebSocketResponse, send: Callable[[bytes], Awaitable[None]]) -> None:

@@ -49,7 +49,7 @@ class Upstream:
         """Returns the context manager of a WebSocket. Raises FAILURES."""
         return self._session.ws_connect(self._url(target), protocols=protocols, headers=self._headers(source), max_msg_size=0)
 
-    def away(self, error: Exception, *, is_write: bool = False) -> VeilError:
+    def unreachable_error(self, error: Exception, *, is_write: bool = False) -> VeilError:
         """Returns the error that says which node does not answer, why, and what to do."""
         if isinstance(error, aiohttp.ClientConnectorCertificateError):
             return unavailable(self._config, error.certificate_error)

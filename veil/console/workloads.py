@@ -64,7 +64,7 @@ def add_to(router: web.UrlDispatcher, node_of: Callable[[web.Request], Upstream]
                 code = next(code for kind, code in _CODES.items() if isinstance(error, kind))
                 return refusal(code, f"{error.message} ({error.hint})" if error.hint else error.message)
             except FAILURES as error:
-                return refusal(503, node.away(error).message)
+                return refusal(503, node.unreachable_error(error).message)
 
         return respond
 

@@ -115,7 +115,7 @@ class SyncPlan:
     """Holds the objects that leave the inventory and stay, each with the reason."""
     guarded: Mapping[Identity, str] = field(default_factory=dict)
     """Holds the objects of ``remove`` and ``waiting`` that go only if a person agrees, each with the reason."""
-    needs_word: bool = False
+    needs_confirmation: bool = False
     """True if a person has to agree before anything is done: the removals are many, or some are ``guarded``."""
 
 
@@ -197,7 +197,7 @@ def plan(facts: Facts) -> SyncPlan:
         handed_over=tuple(handed_over),
         kept=kept,
         guarded=guarded,
-        needs_word=bool(guarded) or _are_many(sum(not holds_hooks(identity) for identity in (*remove, *waiting)), facts),
+        needs_confirmation=bool(guarded) or _are_many(sum(not holds_hooks(identity) for identity in (*remove, *waiting)), facts),
     )
 
 

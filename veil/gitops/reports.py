@@ -14,7 +14,7 @@ from veil.gitops.cluster import SyncApi
 from veil.gitops.owner import Identity
 from veil.gitops.plan import Left
 from veil.gitops.status import SyncState, conditions, counted, digests_of, inventory_entries, inventory_of, listed, named
-from veil.gitops.unforeseen import foreseen
+from veil.gitops.unforeseen import as_veil_error
 from veil.types import Obj, metadata_of
 
 log = logging.getLogger(__name__)
@@ -98,7 +98,7 @@ class SyncReport:
 
         Returns whether trying again soon can help; otherwise a person has to act.
         """
-        failure = foreseen(error)
+        failure = as_veil_error(error)
         message = f"{failure.message} ({failure.hint})" if failure.hint else failure.message
         is_news = await self._write({}, SyncState(False, failure.reason, message, stalled=not failure.retryable))
         if is_news:

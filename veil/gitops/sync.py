@@ -65,7 +65,7 @@ class Preview(NamedTuple):
     commit: str
     changes: Mapping[Identity, tuple[Obj | None, Obj | None]]
     """Holds each object as it is and as it would be; None where there is none."""
-    needs_word: bool
+    needs_confirmation: bool
 
 
 class Syncer(Generic[R]):
@@ -114,7 +114,7 @@ class Syncer(Generic[R]):
         }
         changes |= {identity: (facts.live[identity], None) for identity in step.remove}
         changes = {identity: concealed_change(*change, described.secrets) for identity, change in changes.items()}
-        return Preview(commit=resolved.commit, changes=changes, needs_word=step.needs_word)
+        return Preview(commit=resolved.commit, changes=changes, needs_confirmation=step.needs_confirmation)
 
     async def remove_all(self, source: Obj) -> None:
         """Removes what a deleted source has applied, except what others describe and what needs a person's agreement.
@@ -138,7 +138,7 @@ class Syncer(Generic[R]):
         is_new = is_new_commit(source, commit)
         described = await self._reader.read(source, resolved)
         facts, step = await self._plan(source, described, resolved, is_new=is_new)
-        if step.needs_word and (spec.get("request") or {}).get("prune") != commit:
+        if step.needs_confirmation and (spec.get("request") or {}).get("prune") != commit:
             reasons = "".join(f"; {named(identity)}: {why}" for identity, why in step.guarded.items())
             raise PruneNeedsConfirmation(
                 f"commit {commit[:SHORT_DIGITS]} would remove {counted(len(step.remove) + len(step.waiting))}: "

@@ -11,7 +11,7 @@ from veil.errors import InternalError, VeilError
 log = logging.getLogger(__name__)
 
 
-def foreseen(error: Exception) -> VeilError:
+def as_veil_error(error: Exception) -> VeilError:
     """Returns ``error`` itself, or an InternalError in its place, once the log has its traceback."""
     if isinstance(error, VeilError):
         return error

@@ -51,7 +51,7 @@ def names(objects: Iterable[Obj]) -> list[str]:
 def test_makes_changes_and_leaves() -> None:
     step = plan(facts([obj("new"), obj("old", "busybox:2"), obj("same")], [live("old"), live("same")]))
     assert (names(step.create), names(step.change), step.unchanged) == (["new"], ["old"], {named("same"): "uid-same"})
-    assert (step.remove, step.needs_word) == ({}, False)
+    assert (step.remove, step.needs_confirmation) == ({}, False)
 
 
 def test_annotations_that_another_node_wrote_are_no_drift() -> None:
@@ -108,7 +108,7 @@ def test_what_is_about_to_be_written_is_claimed_first() -> None:
 
 def test_what_others_applied_does_not_switch_the_guard_off() -> None:
     step = plan(facts([obj("another")], [live("a"), live("b"), live("copy")], {named("a"): "uid-a", named("b"): "uid-b"}))
-    assert step.needs_word
+    assert step.needs_confirmation
 
 
 def neighbour(*describes: str) -> dict[str, Neighbour]:
@@ -143,7 +143,7 @@ def test_neighbours_are_asked_only_when_they_matter() -> None:
 
 
 @pytest.mark.parametrize(
-    ("before", "after", "needs_word"),
+    ("before", "after", "needs_confirmation"),
     [
         (["a", "b"], [], True),
         (["a"], [], True),
@@ -156,13 +156,13 @@ def test_neighbours_are_asked_only_when_they_matter() -> None:
         ([], [], False),
     ],
 )
-def test_removing_all_or_most_of_several_needs_a_word(before: list[str], after: list[str], needs_word: bool) -> None:
-    assert plan(facts(map(obj, after), map(live, before))).needs_word == needs_word
+def test_removing_all_or_most_of_several_needs_a_word(before: list[str], after: list[str], needs_confirmation: bool) -> None:
+    assert plan(facts(map(obj, after), map(live, before))).needs_confirmation == needs_confirmation
 
 
 def test_what_is_handed_over_needs_no_word() -> None:
     step = plan(facts([], [live("a"), live("b")], neighbours=neighbour("a", "b")))
-    assert (step.needs_word, len(step.handed_over)) == (False, 2)
+    assert (step.needs_confirmation, len(step.handed_over)) == (False, 2)
 
 
 def test_the_mark_names_nobody_and_is_bound_to_its_object() -> None:

@@ -221,7 +221,9 @@ async def _previewed(node: FakeNode, directory: Path) -> None:
     """What a commit makes, changes and removes."""
     web, old = a_workload("web"), a_workload("old")
     changes = {"web": (web, a_workload("web", replicas=3)), "old": (old, None), "new": (None, a_workload("new"))}
-    found = Mock(commit=COMMIT, needs_word=False, changes={("Workload", "default", name): one for name, one in changes.items()})
+    found = Mock(
+        commit=COMMIT, needs_confirmation=False, changes={("Workload", "default", name): one for name, one in changes.items()}
+    )
     previews = Previews(node.store, node.socket, directory, operator=OPERATOR)
     name = a_gitsource()["metadata"]["name"]
     with patch("veil.gitops.sync.Syncer.preview", AsyncMock(return_value=found)):

@@ -24,7 +24,7 @@ from veil.ceremony.joint.attempt import CeremonyAttempt
 from veil.ceremony.joint.failures import GIVE_UP, DealerLeft, DealersMissing
 from veil.ceremony.joint.files import CeremonyFiles
 from veil.ceremony.joint.posts import AttemptPosts
-from veil.ceremony.joint.steps import owed
+from veil.ceremony.joint.steps import describe_post
 from veil.ceremony.joint.terms import DealerNames, listed
 from veil.ceremony.joint.transcript import DealerTranscript
 from veil.errors import LimitExceeded, Unavailable, Untrusted
@@ -124,7 +124,7 @@ def _line(attempt: CeremonyAttempt, names: DealerNames, step: CeremonyStep, deal
         line += f" has {'left the ceremony' if standing.left else 'stopped'} {_KNOWN[step.kind]}, without posting"
     else:
         line += " has left the ceremony without posting" if standing.left else " has not posted"
-    line += f" its {owed(step)}"
+    line += f" its {describe_post(step)}"
     if standing.trouble:
         line += f": {standing.trouble}"
     if awaited := [attempt.peers[other] for other in attempt.dealers if other in standing.waits_for]:

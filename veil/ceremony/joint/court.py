@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from veil.ceremony.approval import Draft, check_approval
 from veil.ceremony.joint.attempt import CeremonyAttempt, SignedHeader, digest_of_step, digests_of
 from veil.ceremony.joint.mathematics import RunMathematics, RunPlayer
-from veil.ceremony.joint.steps import COIN, OPEN, SIGN, first_time_of, flaw_of, owed
+from veil.ceremony.joint.steps import COIN, OPEN, SIGN, describe_post, first_time_of, flaw_of
 from veil.errors import Untrusted
 from veil.fhe.joint.run import MessageInvalid
 from veil.wire.codec import sha256
@@ -113,7 +113,7 @@ class CeremonyCourt:
         try:
             self.mathematics.check_message(step.turn, header.dealer, header.says.index(message_digest), message)
         except MessageInvalid as error:
-            return Conviction(header.dealer, f"sent {error.message}, among its {owed(step)}")
+            return Conviction(header.dealer, f"sent {error.message}, among its {describe_post(step)}")
         return None
 
     def _approval(self, answer: SignedHeader, approval: SignedHeader, draft: bytes) -> Conviction | None:
@@ -151,7 +151,7 @@ class CeremonyCourt:
                     return None
                 for header in signed:
                     if header.says != tuple(value for number in self.attempt.players_of(header.dealer) for value in due[number]):
-                        return Conviction(header.dealer, f"did not follow its seed in its {owed(step)}")
+                        return Conviction(header.dealer, f"did not follow its seed in its {describe_post(step)}")
                 before = digest_of_step(signed)
         return await self._partial(run, players, parts, headers) if to_the_answer else None
 
@@ -186,7 +186,7 @@ class CeremonyCourt:
         for answer in answers:
             _, result, *partials = answer.says
             if result == sha256(keys.result) and partials != [due[number] for number in self.attempt.players_of(answer.dealer)]:
-                return Conviction(answer.dealer, f"did not follow its seed in its {owed(answer.step)}")
+                return Conviction(answer.dealer, f"did not follow its seed in its {describe_post(answer.step)}")
         return None
 
     def _seeds(self, run: int, headers: Sequence[SignedHeader]) -> list[bytes] | None:
@@ -211,7 +211,7 @@ def _two_headers(first: SignedHeader, second: SignedHeader) -> Conviction | None
     """
     if (first.dealer, first.step) != (second.dealer, second.step) or first.same_as(second):
         return None
-    return Conviction(first.dealer, f"signed two different headers for its {owed(first.step)}")
+    return Conviction(first.dealer, f"signed two different headers for its {describe_post(first.step)}")
 
 
 def _changed(first: SignedHeader, second: SignedHeader) -> Conviction | None:
@@ -221,7 +221,7 @@ def _changed(first: SignedHeader, second: SignedHeader) -> Conviction | None:
     """
     if first_time_of(second.step) != first.step or first.dealer != second.dealer or first.says == second.says:
         return None
-    return Conviction(first.dealer, f"changed its {owed(second.step)} after the pick")
+    return Conviction(first.dealer, f"changed its {describe_post(second.step)} after the pick")
 
 
 async def _deliver(players: Sequence[RunPlayer], turn: int) -> None:

@@ -18,7 +18,7 @@ from veil.ceremony.joint.meeting import UNREACHABLE, greeting_of
 from veil.ceremony.joint.polling import polling
 from veil.ceremony.joint.ports import DealerSite
 from veil.ceremony.joint.posts import AttemptPosts
-from veil.ceremony.joint.steps import CHECKED, COIN, OPEN, first_time_of, owed
+from veil.ceremony.joint.steps import CHECKED, COIN, OPEN, describe_post, first_time_of
 from veil.ceremony.joint.terms import DealerNames, listed
 from veil.ceremony.joint.transcript import DealerTranscript
 from veil.errors import InternalError, LimitExceeded, Unavailable, Untrusted, VeilError
@@ -116,7 +116,7 @@ class Lockstep:
         before = signed_before if signed_before is not None else self._transcript.said(first_time_of(step) or step)
         if before not in (None, says):
             raise InternalError(
-                f"this dealer now computes other bytes for its {owed(step)} than it has signed, and does not send them",
+                f"this dealer now computes other bytes for its {describe_post(step)} than it has signed, and does not send them",
                 hint=f"undo what has changed on this machine since the ceremony began, or give up with {GIVE_UP}",
             )
         if signed_before is None:
@@ -146,7 +146,7 @@ class Lockstep:
                     raise absence(self._attempt, self._names, wanted.step, missing, me=self._transcript.me)
                 if polls.waited_s >= QUIET_S:
                     missing_names = listed(self._names, (self._attempt.peers[dealer] for dealer in missing))
-                    self._note(f"waiting for {missing_names}: {owed(wanted.step)}")
+                    self._note(f"waiting for {missing_names}: {describe_post(wanted.step)}")
                 await polls.news()
         return {sender: wanted.payloads.pop(sender) for sender in wanted.sizes}
 

@@ -36,7 +36,7 @@ _OWED: dict[StepKind, str] = {
 }
 
 
-def owed(step: CeremonyStep) -> str:
+def describe_post(step: CeremonyStep) -> str:
     """Returns what a dealer posts in the step, to stand after "its". People count runs and turns from 1."""
     return _OWED[step.kind].format(run=step.run + 1, turn=step.turn + 1)
 
@@ -75,4 +75,4 @@ def flaw_of(attempt: CeremonyAttempt, header: SignedHeader) -> str:
             well_formed = len(says) == 1 and header.step.run < runs
             if well_formed and not attempt.is_seed(dealer, header.step.run, says[0]):
                 return "opened another seed than it had committed to"
-    return "" if well_formed else f"signed a malformed header for its {owed(header.step)}"
+    return "" if well_formed else f"signed a malformed header for its {describe_post(header.step)}"

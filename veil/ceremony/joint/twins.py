@@ -12,7 +12,7 @@ from veil.ceremony.joint.bound import BoundDealer
 from veil.ceremony.joint.lockstep import DuePayload
 from veil.ceremony.joint.mathematics import RunPlayer
 from veil.ceremony.joint.pairs import PAIRS, Says, disputed, pairs_of, said_for, twins_of
-from veil.ceremony.joint.steps import DONE, owed
+from veil.ceremony.joint.steps import DONE, describe_post
 from veil.ceremony.joint.terms import listed
 from veil.fhe.joint.run import MessageInvalid
 from veil.wire.codec import sha256
@@ -99,6 +99,6 @@ class TwinDealer(BoundDealer):
         if pairs := disputed(statements):
             for pair in pairs:
                 twins = listed(self.names, (self._attempt.peers[twin] for twin in twins_of(pair)))
-                self.site.progress.note(f"the pair {twins} disagrees on its {owed(step)}")
+                self.site.progress.note(f"the pair {twins} disagrees on its {describe_post(step)}")
             raise _TwinsDiffer
         return [said_for(pair, twin := twins_of(pair)[0], statements[twin]) for pair in PAIRS]

@@ -110,7 +110,7 @@ class NodePost:
         if piece is None or (piece.edition, piece.total_bytes) != (first.edition, first.total_bytes):
             raise _Replaced
         if len(piece.data) == PIECE_BYTES:  # a short last piece says nothing about the queue
-            self._windows[dealer].came(now() - began_s)
+            self._windows[dealer].record_arrival(now() - began_s)
         return piece.data
 
     async def _piece(self, dealer: PeerId, question: PostQuestion) -> PostPiece | None:

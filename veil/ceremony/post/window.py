@@ -20,7 +20,7 @@ class PieceWindow:
         self.size = 1
         self._fastest_s = math.inf
 
-    def came(self, took_s: float) -> None:
+    def record_arrival(self, took_s: float) -> None:
         """Adjusts the size by ``took_s``, the time from a request to its piece."""
         self._fastest_s = min(self._fastest_s, took_s)
         queued = took_s - self._fastest_s > QUEUED_MAX_S

@@ -24,7 +24,7 @@ def pod_of(value: dict[str, Any]) -> str:
     return (VEIL_PODS if value.get("apiVersion") == API_VERSION else PODS).get(value["kind"], "")
 
 
-def found(value: Any, path: str) -> Iterator[Path]:
+def matching_paths(value: Any, path: str) -> Iterator[Path]:
     """Yields each place in ``value`` that ``path`` means, with the fields of all items where there is a list on the way."""
     steps = path.split("/", 2) if path.startswith("metadata/annotations/") else path.split("/")
     yield from _found(value, tuple(steps), ())
@@ -41,7 +41,7 @@ def _found(value: Any, rest: tuple[str, ...], path: Path) -> Iterator[Path]:
 
 
 def at(value: Any, path: Path) -> Any:
-    """Returns what is at a path that :func:`found` gave."""
+    """Returns what is at a path that :func:`matching_paths` gave."""
     for step in path:
         value = value[step]
     return value

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from veil.gitops.build.fields import PODS, found
+from veil.gitops.build.fields import PODS, matching_paths
 from veil.manifest.schemas import API_VERSION
 from veil.manifest.values.located import Path
 
@@ -51,7 +51,7 @@ def templates(value: dict[str, Any], part: str) -> Iterator[Path]:
     for template in _TEMPLATES.get(value["kind"], ()):
         yield (*template.split("/"), "metadata", part)
     if value["kind"] == "StatefulSet" and part == "labels":
-        for claim in found(value, _CLAIMS):
+        for claim in matching_paths(value, _CLAIMS):
             yield (*claim, "metadata", part)
 
 
@@ -62,4 +62,4 @@ def selectors(value: dict[str, Any]) -> Iterator[Path]:
     for path in _SELECTORS.get(value["kind"], ()):
         yield tuple(path.split("/"))
     for path in _SELECTORS_IF_THERE.get(value["kind"], ()):
-        yield from found(value, path)
+        yield from matching_paths(value, path)

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from veil.gitops.build.fields import at, found, pod_of
+from veil.gitops.build.fields import at, matching_paths, pod_of
 from veil.gitops.build.generators import digest_of
 from veil.gitops.build.origins import CLUSTER_WIDE, BuiltObject
 from veil.gitops.build.problems import Problems, invalid
@@ -88,7 +88,7 @@ def _references(obj: BuiltObject) -> Iterator[tuple[str, Path]]:
             fields[kind] = (*fields.get(kind, ()), *(f"{pod}/{path}" for path in paths))
     for kind, paths in fields.items():
         for path in paths:
-            for place in found(obj.value, path):
+            for place in matching_paths(obj.value, path):
                 yield kind, place
 
 

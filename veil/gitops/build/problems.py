@@ -38,7 +38,7 @@ class Problems:
             self.add(located.error(path, error.message))
             self._hints[error.hint] = None
 
-    def tell(self) -> None:
+    def raise_if_any(self) -> None:
         """Raises ManifestInvalid with everything that was found, by file and line."""
         if self._errors:
             errors = sorted(dict.fromkeys(self._errors), key=lambda error: (error.file, error.line))

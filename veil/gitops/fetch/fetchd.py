@@ -37,7 +37,7 @@ from veil.gitops.fetch.refs import BRANCHES, TAGS, ResolvedRef
 from veil.gitops.fetch.rendering import BuildScope, RenderedFolder, render
 from veil.gitops.flux.inputs import StoredWanted
 from veil.gitops.render.programs import RenderPrograms
-from veil.gitops.unforeseen import foreseen
+from veil.gitops.unforeseen import as_veil_error
 from veil.processes import child
 from veil.types import Secret
 
@@ -135,7 +135,7 @@ def main() -> int:
     except OSError as error:
         data = _failed(request, _disk(request, error))
     except Exception as error:  # noqa: BLE001 - its words may quote a decrypted file
-        data = _failed(request, foreseen(error))
+        data = _failed(request, as_veil_error(error))
     with contextlib.suppress(BrokenPipeError):
         rest = memoryview(data)
         while rest:

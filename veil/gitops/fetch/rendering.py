@@ -101,7 +101,7 @@ def render(tree: Tree, scope: BuildScope, servers: OtherServers, programs: Rende
     if servers.were_asked or scope.stored is not None:
         rendered.fresh_s = min([FRESH_MAX_S, *inputs.intervals_s])
     try:
-        problems.tell()
+        problems.raise_if_any()
     except ManifestInvalid as invalid:
         kind = RenderFailed if scope.in_sync and (rendered.fresh_s is not None or programs.may_do_better) else ManifestInvalid
         errors = [remark_without(error, sops.secrets) for error in invalid.errors]

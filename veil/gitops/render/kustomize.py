@@ -81,7 +81,7 @@ class KustomizeInput:
         notes = {"originAnnotations", *texts_in(kustomization.value.get("buildMetadata"))}
         field = "components" if kustomization.value.get("kind") == "Component" else "resources"
         self._files[f"top/{NAMES[0]}"] = _as_file({field: [f"../{top.staged}"], "buildMetadata": sorted(notes)})
-        self._problems.tell()
+        self._problems.raise_if_any()
 
     def rendered(self, programs: RenderPrograms, file: str) -> list[BuiltObject]:
         """Returns the objects. Raises InvalidInput."""

@@ -88,7 +88,7 @@ class Previews:
             "kind": "Preview",
             "apiVersion": API_VERSION,
             "commit": preview.commit,
-            "needsConfirmation": preview.needs_word,
+            "needsConfirmation": preview.needs_confirmation,
             "items": items,
         }
 

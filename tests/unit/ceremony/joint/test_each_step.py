@@ -13,7 +13,7 @@ from tests.unit.ceremony.joint.world import DealersTable, SeatedDealer, assert_c
 from veil.ceremony.joint.failures import DealerLeft, DealersMissing
 from veil.ceremony.joint.lifecycle import give_up
 from veil.ceremony.joint.limits import HEADER_MAX_BYTES, NOTICE_MAX_BYTES
-from veil.ceremony.joint.steps import owed
+from veil.ceremony.joint.steps import describe_post
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.nodes import KeyEpoch
 from veil.wire.peers.joint_ceremony import StepHeader, StepKind
@@ -110,7 +110,7 @@ async def test_a_dealer_without_a_usable_header_is_named_and_nothing_is_lost(
         assert_names(outcome, DealersMissing, cleo, saying=words)
         last = decode(dealer.files.steps()[-1].headers[0].body, StepHeader).step
         assert last.kind == kind
-        assert f"its {owed(last)}" in outcome.message
+        assert f"its {describe_post(last)}" in outcome.message
         assert ("go on without cleo" in outcome.hint and "chance of 1 in 2" in outcome.hint) == (kind in EXPOSED)
     assert seeds is not None
 

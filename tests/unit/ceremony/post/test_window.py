@@ -10,7 +10,7 @@ def sizes(megabits_per_s: float, round_trip_s: float) -> list[int]:
     """Returns the window after each of 40 pieces, which queue once the line is full."""
     window, piece_s, found = PieceWindow(), PIECE_BYTES * 8 / (megabits_per_s * 1e6), []
     for _ in range(40):
-        window.came(max(round_trip_s + piece_s, window.size * piece_s))
+        window.record_arrival(max(round_trip_s + piece_s, window.size * piece_s))
         found.append(window.size)
     return found
 
