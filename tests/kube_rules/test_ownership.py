@@ -16,7 +16,7 @@ import pytest
 from tests.integration.kube_rules.local_kubectl import ROUNDS
 from tests.kube_rules.real_api import CORE, RealApi
 from tests.seeds import SEED
-from veil.kube_rules.ownership import FieldConflicts, apply, noted
+from veil.kube_rules.ownership import FieldConflicts, apply, managed_fields_after_update
 from veil.types import Obj
 
 STEPS = 12
@@ -109,7 +109,8 @@ def test_a_history_ends_as_on_the_api_server(api: RealApi, number: int) -> None:
             manager, manifest = "editor", edited(chance, ours)
             answer = api.ask("PUT", f"{TEMPLATES}/{name}", written(manifest), fieldManager=manager)
             ours = manifest | {
-                "metadata": manifest["metadata"] | {"managedFields": noted(ours, manifest, manager=manager, now="")}
+                "metadata": manifest["metadata"]
+                | {"managedFields": managed_fields_after_update(ours, manifest, manager=manager, now="")}
             }
             conflicts = []
         else:

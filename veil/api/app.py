@@ -4,7 +4,7 @@ from aiohttp import web
 from aiohttp.typedefs import Middleware
 
 from veil.api.access.guard import Guard
-from veil.api.access.read_only_accounts import Guest
+from veil.api.access.read_only_accounts import ReadOnlyAccount
 from veil.api.routes.backend import Backend
 from veil.api.routes.backups import BackupRoutes
 from veil.api.routes.claims import ClaimRoutes
@@ -43,7 +43,7 @@ def application(backend: Backend, *middlewares: Middleware) -> web.Application:
     ):
         routes.add_to(app.router)
     sign_ins, caller = backend.sources.sign_ins, backend.caller
-    if sign_ins is not None and not caller.controllers and not isinstance(caller, Guest):
+    if sign_ins is not None and not caller.controllers and not isinstance(caller, ReadOnlyAccount):
         SignInRoutes(sign_ins).add_to(app.router)
         TokenRoutes(backend, sign_ins.tokens).add_to(app.router)
     return app

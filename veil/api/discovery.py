@@ -23,7 +23,7 @@ from veil.api.kinds import (
     SERVICE,
     Kind,
 )
-from veil.api.targets import AUDITS, EVICTION, SPOKEN
+from veil.api.targets import AUDITS, EVICTION, SESSION_SUBRESOURCES
 from veil.kube_rules import ephemeral
 from veil.types import Obj
 
@@ -67,7 +67,7 @@ def verbs_of(kind: Kind) -> list[str]:
     if kind.view:
         more = ["patch", "update"] if kind.cordons else []
         return _ALL_VERBS if kind == POD else sorted([*_READ_VERBS, *more])
-    return _ALL_VERBS if kind.anchored or kind.controllers_create or kind.needless or kind.grants else _PATCH_VERBS
+    return _ALL_VERBS if kind.anchored or kind.controllers_create or kind.why_no_effect or kind.grants else _PATCH_VERBS
 
 
 def entries_of(kind: Kind) -> list[Obj]:
@@ -104,7 +104,7 @@ def entries_of(kind: Kind) -> list[Obj]:
         entries.append({"name": f"{resource.plural}/{ephemeral.SUBRESOURCE}", **shared, "verbs": ["get", "patch", "update"]})
     if kind.logs:
         entries.append({"name": f"{resource.plural}/log", **shared, "verbs": ["get"]})
-        entries += [{"name": f"{resource.plural}/{name}", **shared, "verbs": ["create", "get"]} for name in SPOKEN]
+        entries += [{"name": f"{resource.plural}/{name}", **shared, "verbs": ["create", "get"]} for name in SESSION_SUBRESOURCES]
     return entries
 
 

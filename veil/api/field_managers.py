@@ -55,10 +55,10 @@ def _applied_by_kubectl(live: Obj) -> set[Path]:
     return {path for path in paths if isinstance(fields[path], list | dict) or str(value_at(live, path)) == str(fields[path])}
 
 
-def noted(live: Obj, new: Obj, *, manager: str, now: str) -> list[Obj]:
+def managed_fields_after_update(live: Obj, new: Obj, *, manager: str, now: str) -> list[Obj]:
     """Returns the managedFields of ``new`` after ``manager`` has replaced ``live`` by a write that is not an apply.
 
     The manager `veil` is recorded as `veil-edit` here, because --prune goes by the entry of `veil apply` to know what it may
     remove.
     """
-    return ownership.noted(live, new, manager=f"{VEIL}-edit" if manager == VEIL else manager, now=now)
+    return ownership.managed_fields_after_update(live, new, manager=f"{VEIL}-edit" if manager == VEIL else manager, now=now)

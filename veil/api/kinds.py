@@ -58,7 +58,7 @@ class Kind:
     """True if a user can end it on the node that receives the request."""
     restarts: bool = False
     """True if deleting it restarts it."""
-    needless: str = ""
+    why_no_effect: str = ""
     """Why objects of this kind have no effect in Veil.
 
     Charts create them and look for them later, so the node that receives one keeps it, and sends it to no other node.
@@ -486,7 +486,7 @@ EVENT = Kind(
 )
 
 _NEEDLESS = tuple(
-    Kind(resource=resource, stored=resource.kind, needless=NEEDLESS[resource.kind], columns=(_AGE,), categories=())
+    Kind(resource=resource, stored=resource.kind, why_no_effect=NEEDLESS[resource.kind], columns=(_AGE,), categories=())
     for resource in names.NEEDLESS
 )
 _REFUSED = tuple(

@@ -20,7 +20,7 @@ from veil.access.log import AccessLog
 from veil.api import watches
 from veil.api.access import authentication
 from veil.api.access.access_log import noting
-from veil.api.access.read_only_accounts import Guest, looking_only
+from veil.api.access.read_only_accounts import ReadOnlyAccount, looking_only
 from veil.api.access.role_writes import RoleWrites
 from veil.api.access.viewed_store import viewed_store
 from veil.api.app import application
@@ -86,7 +86,7 @@ class ApiServer:
 
     async def listen_guest(self, path: Path, account: Address, visible: Callable[[Obj], bool]) -> None:
         """Listens for an account that may look at what is ``visible`` to it, and do nothing else."""
-        caller = Guest(name="guest", visible=visible, account=account)
+        caller = ReadOnlyAccount(name="guest", visible=visible, account=account)
         await self._listen(path, self._backend(caller), *self._logging_middlewares(caller, by_socket=True), looking_only)
 
     async def close_guest(self, path: Path) -> None:

@@ -22,7 +22,7 @@ NUMBER_MAX_DIGITS = 19
 AUDITS = ("audit", "transcript")
 """The subresources of a kind that can be audited: the report, and the transcript that this node keeps."""
 
-SPOKEN = ("exec", "attach", "portforward", "restart", "uplink")
+SESSION_SUBRESOURCES = ("exec", "attach", "portforward", "restart", "uplink")
 """The subresources that reach into a running Instance. A caller that may use one of these may use them all."""
 
 EVICTION = "eviction"
@@ -95,7 +95,7 @@ def parse_target(raw_path: str) -> RequestTarget:
 
 def _subresources(kind: Kind) -> tuple[str, ...]:
     """Returns the subresources of a kind, other than ``status``."""
-    logs, audits = (("log", *SPOKEN) if kind.logs else ()), (AUDITS if kind.audits else ())
+    logs, audits = (("log", *SESSION_SUBRESOURCES) if kind.logs else ()), (AUDITS if kind.audits else ())
     actions = ("drain",) * kind.drains + ("evict",) * kind.evicts
     actions += (EVICTION, ephemeral.SUBRESOURCE) * kind.restarts
     return logs + actions + ("preview",) * kind.previews + ("scale",) * kind.scales + audits

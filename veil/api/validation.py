@@ -137,7 +137,9 @@ def _check_unhonoured(new: Obj, live: Obj | None, written_at: Callable[[Path], P
     return tuple(f"{path_text(path)} {remark}" for path, remark in path_remarks)
 
 
-def granted(new: Obj, admitted: Admitted, live: Obj | None, writer: ObjectWriter) -> tuple[Obj, Admitted, tuple[str, ...]]:
+def without_unwritable_preferences(
+    new: Obj, admitted: Admitted, live: Obj | None, writer: ObjectWriter
+) -> tuple[Obj, Admitted, tuple[str, ...]]:
     """Returns ``new`` without the placement preferences that the cluster cannot write, and a warning for each.
 
     The spec of ``new`` is the admitted one. :mod:`veil.manifest.kubernetes.wishes` says which fields are such preferences.

@@ -20,7 +20,7 @@ from veil.api.access.role_writes import RoleWrites, check_changeable
 from veil.api.access.secret_files import check_whole
 from veil.api.backups import check_rules, record_rules
 from veil.api.changes import check_change, check_unread_claims, is_unchecked
-from veil.api.field_managers import VEIL, noted
+from veil.api.field_managers import VEIL, managed_fields_after_update
 from veil.api.field_managers import apply as apply_fields
 from veil.api.fields import as_served, check_fields
 from veil.api.guests import GUEST, WithGuests
@@ -37,7 +37,14 @@ from veil.api.ports import Caller, ObjectWriter
 from veil.api.public_views import public_view
 from veil.api.status import Rejected
 from veil.api.targets import Options, RequestTarget
-from veil.api.validation import admissible, as_stored, check_crowding, check_metadata, granted, with_annotated_fields
+from veil.api.validation import (
+    admissible,
+    as_stored,
+    check_crowding,
+    check_metadata,
+    with_annotated_fields,
+    without_unwritable_preferences,
+)
 from veil.channel.remarks import remark
 from veil.client.kinds import EVENTS, GROUP, PODS
 from veil.client.requests import APPLY, JSON_PATCH, MERGE
@@ -122,7 +129,7 @@ class Verbs:
             return None
         objects, namespace, name = self.objects_for(caller), target.namespace, target.name
         if target.kind == POD and not objects.guest(namespace, name):
-            pod_instance = self.instance_of(target) or pod_names.called(self._store, namespace, name, GUEST)
+            pod_instance = self.instance_of(target) or pod_names.find_instance(self._store, namespace, name, GUEST)
             name = pod_instance["metadata"]["name"] if pod_instance else name
         instance = objects.guest(namespace, name) and objects.find("Instance", namespace, name)
         return instance if instance and caller.visible(instance) and is_shown(target.kind, instance) else None
@@ -130,7 +137,7 @@ class Verbs:
     def instance_of(self, target: RequestTarget) -> Obj | None:
         """Returns the Instance that a pod shows, by any of its names."""
         instance = self._store.find("Instance", target.namespace, target.name)
-        return instance or pod_names.called(self._store, target.namespace, target.name)
+        return instance or pod_names.find_instance(self._store, target.namespace, target.name)
 
     def bare_pod(self, target: RequestTarget) -> RequestTarget | None:
         """Returns the pod ``target`` as the object that people wrote, if no workload owns it."""
@@ -149,7 +156,7 @@ class Verbs:
         stored_objects = self.objects_for(caller).list(kind.stored, target.namespace or None)
         items = [self.listed(caller, kind, obj, query) for obj in stored_objects if match(obj)]
         if kind == POD:
-            running = (obj for obj in stored_objects if not pod_names.is_left(self._store, obj))
+            running = (obj for obj in stored_objects if not pod_names.is_of_deleted_pod(self._store, obj))
             with_instance = {(obj["metadata"]["namespace"], obj["spec"]["workload"]) for obj in running}
             items += self._pods_without_instance(caller, target.namespace, with_instance, query)
             items.sort(key=lambda pod: (pod["metadata"]["namespace"], pod["metadata"]["name"]))  # pages go by the served name
@@ -195,7 +202,7 @@ class Verbs:
 
         def matches(obj: Obj) -> bool:
             is_meant = match_stored(obj) and caller.visible(obj) and is_shown(target.kind, obj)
-            return is_meant and not (target.kind is POD and pod_names.is_left(self._store, obj))
+            return is_meant and not (target.kind is POD and pod_names.is_of_deleted_pod(self._store, obj))
 
         if not fields and not (labels and target.kind.view):
             return matches
@@ -223,13 +230,13 @@ class Verbs:
     def _matches_any_name(self, caller: Caller, kind: Kind, instance: Obj, match: Match) -> bool:
         """True if ``match`` selects the Instance's pod under any of the names by which it can be read."""
         pod = served(caller, kind, instance, self._store)
-        names = (pod["metadata"]["name"], instance["metadata"]["name"], *pod_names.others(self._store, instance))
+        names = (pod["metadata"]["name"], instance["metadata"]["name"], *pod_names.aliases_of(self._store, instance))
         return any(match(_renamed(pod, name)) for name in names)
 
     def _live(self, caller: Caller, target: RequestTarget) -> Obj:
         live = self._store.find(target.kind.stored, target.namespace, target.name)
         if live is None and target.kind == POD:
-            live = pod_names.called(self._store, target.namespace, target.name)
+            live = pod_names.find_instance(self._store, target.namespace, target.name)
         if live is None or not caller.visible(live) or not is_shown(target.kind, live):
             raise NotFound.of_object(target.kind.resource.qualified, target.name)
         return live
@@ -369,7 +376,7 @@ class Verbs:
         return self._remove(kind, live)
 
     def _forget_needless(self, namespace: str) -> None:
-        for kind in (kind for kind in KINDS if (kind.needless or kind.grants) and kind.resource.namespaced):
+        for kind in (kind for kind in KINDS if (kind.why_no_effect or kind.grants) and kind.resource.namespaced):
             for obj in self._store.list(kind.stored, namespace):
                 self._store.delete(kind.stored, namespace, obj["metadata"]["name"])
 
@@ -463,7 +470,9 @@ class Verbs:
         if kind.stored == "Service":
             new = with_node_ports(new, live, self._store.list("Service"))
         admitted: Admitted | None = None
-        warnings: tuple[str, ...] = (f"{kind.resource.plural} have no effect here: {kind.needless}",) if kind.needless else ()
+        warnings: tuple[str, ...] = (
+            (f"{kind.resource.plural} have no effect here: {kind.why_no_effect}",) if kind.why_no_effect else ()
+        )
         warnings += self._roles.check(caller, new) if kind.grants else ()
         check_whole(new)
         if kind.anchored and (live is None or options.shows_public or _chain_parts(new) != _chain_parts(live)):
@@ -471,7 +480,7 @@ class Verbs:
             if kind.stored == "Workload" and (text := earlier_releases.warning(admitted.spec, self._store.list("Node"))):
                 warnings += (text,)
             new = {**new, "metadata": {**new["metadata"], "labels": admitted.parts.labels}, "spec": admitted.spec}
-            new, admitted, set_aside = granted(new, admitted, live, self._writer)
+            new, admitted, set_aside = without_unwritable_preferences(new, admitted, live, self._writer)
             new, admitted, not_stored = as_stored(new, admitted, live)
             warnings += check_crowding(new, live, _written_at(kind, options))
             namespace = self._store.find("Namespace", "", new["metadata"].get("namespace", ""))
@@ -496,7 +505,10 @@ class Verbs:
         warnings += check_pod_rules(new, live, **rules) + sealing_warnings
         warnings += security.check_write(new, live) if kind.anchored and not status_only else ()
         if by_hand and live is not None:
-            new["metadata"] = {**new["metadata"], "managedFields": noted(live, new, manager=options.manager, now=self._now())}
+            new["metadata"] = {
+                **new["metadata"],
+                "managedFields": managed_fields_after_update(live, new, manager=options.manager, now=self._now()),
+            }
         new = {**new, "metadata": {key: value for key, value in new["metadata"].items() if value not in ({}, [], None)}}
         if live is not None and _chain_parts(new) == _chain_parts(live) and not options.shows_public:
             admitted = None

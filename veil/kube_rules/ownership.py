@@ -92,7 +92,7 @@ def apply(
     return new
 
 
-def noted(live: Obj, new: Obj, *, manager: str, now: str) -> list[Obj]:
+def managed_fields_after_update(live: Obj, new: Obj, *, manager: str, now: str) -> list[Obj]:
     """Returns the managedFields of ``new``, after ``manager`` has replaced ``live`` with it by an update, not an apply."""
     entries: list[Obj] = []
     owned: set[Path] = set()

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from veil.types import Obj, rfc3339
 from veil.wire.placement.rounds import InstanceStatus
 
-BEGUN_ANEW = "veil.dev/begun-anew"
+IDENTITY_SINCE = "veil.dev/begun-anew"
 """This annotation says when an Instance got its present pod identity."""
 
 ENDING_SINCE = "veil.dev/ending-since"
@@ -44,7 +44,11 @@ def metrics_name(instance: Obj) -> str:
 def ended(annotations: Mapping[str, str], now: str) -> dict[str, str | None]:
     """Returns the changes to the annotations when the old pod has ended here, at ``now``."""
     runs_since = annotations.get(RUNS_SINCE)
-    return {ENDING_SINCE: None, BEGUN_ANEW: now, **({RUNS_SINCE: runs_since.rstrip(_COUNTED) + _COUNTED} if runs_since else {})}
+    return {
+        ENDING_SINCE: None,
+        IDENTITY_SINCE: now,
+        **({RUNS_SINCE: runs_since.rstrip(_COUNTED) + _COUNTED} if runs_since else {}),
+    }
 
 
 def heard(annotations: Mapping[str, str], peer: str, status: InstanceStatus) -> dict[str, str | None]:
@@ -60,7 +64,7 @@ def heard(annotations: Mapping[str, str], peer: str, status: InstanceStatus) -> 
     if recorded and is_same:
         return {}
     is_counted = not recorded or recorded.endswith(_COUNTED)
-    return {RUNS_SINCE: runs_since} | ({} if is_counted else {BEGUN_ANEW: rfc3339(status.started_s), ENDING_SINCE: None})
+    return {RUNS_SINCE: runs_since} | ({} if is_counted else {IDENTITY_SINCE: rfc3339(status.started_s), ENDING_SINCE: None})
 
 
 def changed(annotations: Mapping[str, str], changes: Mapping[str, str | None]) -> dict[str, str]:

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from tests.doubles.api import a_workload, an_instance
 from veil.api import discovery
-from veil.api.field_managers import apply, noted
+from veil.api.field_managers import apply, managed_fields_after_update
 from veil.api.kinds import INSTANCE, NODE, POD, WORKLOAD, Column
 from veil.api.kubernetes import openapi
 from veil.api.kubernetes.pods import pod
@@ -210,7 +210,10 @@ SIDE = {"name": "side", "image": "busybox:1", "ports": [{"containerPort": 53, "p
 def by_hand(live: Obj, by: str = "kubectl-scale", **spec: Any) -> Obj:
     """Changed otherwise than by an apply."""
     new = {**live, "spec": {**live["spec"], **spec}}
-    return {**new, "metadata": {**live["metadata"], "managedFields": noted(live, new, manager=by, now="later")}}
+    return {
+        **new,
+        "metadata": {**live["metadata"], "managedFields": managed_fields_after_update(live, new, manager=by, now="later")},
+    }
 
 
 def test_a_change_by_hand_is_a_conflict_that_veil_apply_and_force_undo() -> None:

@@ -143,7 +143,7 @@ async def git_drift(home: HomeNode, deployment: Obj) -> bool:
 
 
 def test_every_kind_that_users_write_has_a_rich_manifest() -> None:
-    written = {kind.resource.kind for kind in KINDS if kind.anchored or kind.needless or kind.grants} | {"Pod"}
+    written = {kind.resource.kind for kind in KINDS if kind.anchored or kind.why_no_effect or kind.grants} | {"Pod"}
     assert written - {obj["kind"] for obj in RICH} == {"PersistentVolumeClaim"}
 
 

@@ -16,7 +16,7 @@ from veil.manifest.kubernetes.volume_claims import asked_of
 from veil.manifest.validation.validate import read, validate_object
 from veil.rollout.instance import STOPPED
 from veil.rollout.names import TEMPLATE_GENERATION
-from veil.rollout.pod_identity import BEGUN_ANEW, ENDING_SINCE, RUNS_SINCE
+from veil.rollout.pod_identity import ENDING_SINCE, IDENTITY_SINCE, RUNS_SINCE
 from veil.types import Obj
 
 NO_NETWORK, DAILY = {"veil.dev/network": "none"}, {"veil.dev/backup": "daily"}
@@ -62,7 +62,7 @@ def test_what_veil_shows_is_accepted_again(kind: str) -> None:
     written = manifest({"enableServiceLinks": False}, kind, notes=NO_NETWORK | {"veil.dev/runtime-class": "gvisor"})
     form = form_of(written["apiVersion"], kind)
     assert form is not None
-    own = dict.fromkeys((FROM_GIT, *KEPT_NOTES, STOPPED, BEGUN_ANEW, ENDING_SINCE, RUNS_SINCE, TEMPLATE_GENERATION), "1")
+    own = dict.fromkeys((FROM_GIT, *KEPT_NOTES, STOPPED, IDENTITY_SINCE, ENDING_SINCE, RUNS_SINCE, TEMPLATE_GENERATION), "1")
     stored = at(validate_object(written), "", own)
     for shown in (stored, form.show(stored)):
         read(json.dumps(shown), "shown.json")

@@ -9,7 +9,7 @@ from veil.api.access.authentication import CREDENTIAL, is_open
 from veil.api.access.guard import IMPERSONATED, ON_ADMISSION
 from veil.api.ports import Caller
 from veil.api.status import Rejected, code_and_reason
-from veil.api.targets import SPOKEN, RequestTarget, parse_target
+from veil.api.targets import SESSION_SUBRESOURCES, RequestTarget, parse_target
 from veil.errors import VeilError
 
 _VERBS = {"POST": "create", "PUT": "update", "PATCH": "patch", "DELETE": "delete"}
@@ -28,7 +28,7 @@ def noting(log: AccessLog, caller: Caller, *, by_socket: bool) -> Middleware:
 
     @web.middleware
     async def note(request: web.Request, handler: Handler) -> web.StreamResponse:
-        if (target := _target(request)) is not None and target.subresource in SPOKEN:
+        if (target := _target(request)) is not None and target.subresource in SESSION_SUBRESOURCES:
             request[ON_ADMISSION] = lambda: _note(request, None)  # it may go on for hours
         try:
             response = await handler(request)
@@ -47,7 +47,7 @@ def noting(log: AccessLog, caller: Caller, *, by_socket: bool) -> Middleware:
 
     def _note(request: web.Request, code: int | None) -> None:
         target = _target(request)
-        is_session = target is not None and target.subresource in SPOKEN
+        is_session = target is not None and target.subresource in SESSION_SUBRESOURCES
         is_read = request.method not in _VERBS and not is_session
         is_read |= request.path.startswith(("/apis/authorization.k8s.io/", "/apis/authentication.k8s.io/"))  # reviews
         if is_read and code != 403:

@@ -12,9 +12,9 @@ from veil.access.rules import ApiAction
 from veil.access.users import ApiUser, Unauthenticated
 from veil.api.access.actions import OBJECTS_ROUTE, action_of
 from veil.api.access.authentication import CREDENTIAL
-from veil.api.access.read_only_accounts import Guest
+from veil.api.access.read_only_accounts import ReadOnlyAccount
 from veil.api.ports import Caller
-from veil.api.targets import SPOKEN, is_true, parse_target
+from veil.api.targets import SESSION_SUBRESOURCES, is_true, parse_target
 from veil.client.requests import PERMITTED
 from veil.errors import Forbidden, InvalidInput, VeilError
 from veil.store.objects import ObjectStore
@@ -65,7 +65,7 @@ class Guard:
         if (user := user_of(request)) is None:
             return await handler(request)
         action = action_of(request)
-        if action.subresource not in SPOKEN and request.body_exists:
+        if action.subresource not in SESSION_SUBRESOURCES and request.body_exists:
             await request.read()  # a client could hold its body back until its permission has ended
         within, revoked = self._judge(request, action), asyncio.Event()
 
@@ -103,7 +103,7 @@ class Guard:
         return frozenset(name for name in names if self._authorizer.allows(user, replace(action, namespace=name)))
 
     def _impersonated(self, request: web.Request) -> ApiUser:
-        if self._caller.controllers or isinstance(self._caller, Guest):
+        if self._caller.controllers or isinstance(self._caller, ReadOnlyAccount):
             raise Forbidden("guests and controllers cannot act as another user", hint="leave out --as and --as-group")
         name, groups = request.headers.get("Impersonate-User", ""), request.headers.getall("Impersonate-Group", ())
         if not all(text and text.isprintable() for text in (name, *groups)):

@@ -20,7 +20,7 @@ HINT = "ask the node's operator, or use a node of your own"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Guest(Caller):
+class ReadOnlyAccount(Caller):
     account: Address
 
     @property
@@ -45,13 +45,13 @@ async def looking_only(request: web.Request, handler: Handler) -> web.StreamResp
 
 def check_no_guest(caller: Caller, what: str) -> None:
     """Raises Forbidden if ``caller`` is a guest."""
-    if isinstance(caller, Guest):
+    if isinstance(caller, ReadOnlyAccount):
         raise Forbidden(f"{what} is not available to guests of this node", hint=HINT)
 
 
 def as_seen(caller: Caller, obj: Obj) -> Obj:
     """Returns ``obj`` as ``caller`` sees it: a guest gets a Node without what it says of its own troubles and exposure."""
-    if not isinstance(caller, Guest) or obj["kind"] != "Node":
+    if not isinstance(caller, ReadOnlyAccount) or obj["kind"] != "Node":
         return obj
     status = {name: value for name, value in (obj.get("status") or {}).items() if name != "exposure"}
     conditions = [entry for entry in status.get("conditions") or [] if entry["type"] in SEEN_BY_ALL]

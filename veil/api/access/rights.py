@@ -122,7 +122,7 @@ def _is_off_chain(caller: Caller, kind: Kind) -> bool:
     """
     if kind.grants and caller.controllers:
         raise Forbidden(f"{kind.resource.plural} are not for controllers", hint="use the node's own API")
-    return kind.grants or bool(kind.needless)
+    return kind.grants or bool(kind.why_no_effect)
 
 
 def _hint(kind: Kind) -> str:

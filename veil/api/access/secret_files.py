@@ -6,7 +6,7 @@ The variables of a Pod with ``once`` are hidden too: the virtual node writes the
 from typing import Any
 
 from veil.access.rules import ApiAction
-from veil.api.access.read_only_accounts import Guest
+from veil.api.access.read_only_accounts import ReadOnlyAccount
 from veil.api.ports import Caller
 from veil.client.kinds import GROUP
 from veil.errors import Forbidden
@@ -21,7 +21,7 @@ _FORMS = ("files", "binary")
 
 def reads_secrets(caller: Caller, namespace: str) -> bool:
     """True if ``caller`` may read the Secrets of ``namespace``."""
-    return not isinstance(caller, Guest) and any(
+    return not isinstance(caller, ReadOnlyAccount) and any(
         caller.may(ApiAction(verb="get", group=group, resource="secrets", namespace=namespace)) for group in ("", GROUP)
     )
 

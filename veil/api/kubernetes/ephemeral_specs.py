@@ -7,7 +7,7 @@ status.
 import msgspec
 
 from veil.api.access.secret_files import HIDDEN
-from veil.rollout.pod_identity import BEGUN_ANEW, is_of_once
+from veil.rollout.pod_identity import IDENTITY_SINCE, is_of_once
 from veil.types import Obj
 
 WRITTEN = "veil.dev/ephemeral-containers"
@@ -18,7 +18,7 @@ def with_ephemeral(instance: Obj, container: Obj) -> Obj:
     if is_of_once(instance) and container.get("env"):  # the virtual node writes the values of Secrets there
         container = container | {"env": [{"name": variable["name"], "value": HIDDEN} for variable in container["env"]]}
     annotations = instance["metadata"].get("annotations") or {}
-    text = msgspec.json.encode([annotations.get(BEGUN_ANEW), [*_written(instance), container]]).decode()
+    text = msgspec.json.encode([annotations.get(IDENTITY_SINCE), [*_written(instance), container]]).decode()
     return instance | {"metadata": instance["metadata"] | {"annotations": annotations | {WRITTEN: text}}}
 
 
@@ -36,4 +36,4 @@ def _written(instance: Obj) -> list[Obj]:
     if WRITTEN not in annotations:
         return []
     begun, containers = msgspec.json.decode(annotations[WRITTEN], type=tuple[str | None, list[Obj]])
-    return containers if begun == annotations.get(BEGUN_ANEW) else []
+    return containers if begun == annotations.get(IDENTITY_SINCE) else []

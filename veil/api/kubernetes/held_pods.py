@@ -37,7 +37,9 @@ class HeldPods:
 
     def is_leaving(self, instance: Obj) -> bool:
         """True if the Instance has lost its Pod's name by now, and the event of its deletion follows."""
-        return self.outlasts(instance) is not None or (is_of_once(instance) and pod_names.is_left(self._store, instance))
+        return self.outlasts(instance) is not None or (
+            is_of_once(instance) and pod_names.is_of_deleted_pod(self._store, instance)
+        )
 
     def after(self, instance: Obj) -> Obj | None:
         """Returns the Pod that outlasts a deleted Instance, with the version of that deletion."""
@@ -61,7 +63,9 @@ class HeldPods:
     def _is_held(self, pod: Obj) -> bool:
         if not is_waiting(pod) or not bare_pods.holds(pod):
             return False
-        return pod_names.called(self._store, pod["metadata"]["namespace"], pod["metadata"]["name"]) is None and self._match(pod)
+        return pod_names.find_instance(
+            self._store, pod["metadata"]["namespace"], pod["metadata"]["name"]
+        ) is None and self._match(pod)
 
 
 def with_last_status(sent: Obj, instance: Obj) -> Obj:

@@ -43,7 +43,7 @@ def _owner(reference: Obj, namespace: str, store: ObjectStore) -> Owner | None:
     owner = store.find(_STORED_AS.get(kind, ""), namespace, name) if namespace else None
     if owner is None or owner["metadata"]["uid"] != uid:
         part = store.find("Revision" if kind == "ReplicaSet" else "Instance", namespace, name)
-        part = part or pod_names.called(store, namespace, name)
+        part = part or pod_names.find_instance(store, namespace, name)
         if part is None or identity(part) != uid:
             return None
         owner = store.find(

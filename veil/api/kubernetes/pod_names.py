@@ -10,7 +10,7 @@ from veil.store.objects import ObjectStore
 from veil.types import Obj, metadata_of
 
 
-def called(store: ObjectStore, namespace: str, name: str, kind: str = "Instance") -> Obj | None:
+def find_instance(store: ObjectStore, namespace: str, name: str, kind: str = "Instance") -> Obj | None:
     """Returns the newest Instance, or guest, whose programs know themselves by ``name``."""
     workload, replica = store.find("Workload", namespace, name), "0"
     if workload is None or not is_bare(workload["spec"]):
@@ -20,13 +20,13 @@ def called(store: ObjectStore, namespace: str, name: str, kind: str = "Instance"
             return None
     instances = store.grouped(kind, _replica_of).of((namespace, workload["metadata"]["name"], int(replica)))
     return max(
-        (instance for instance in instances if not is_left(store, instance)),
+        (instance for instance in instances if not is_of_deleted_pod(store, instance)),
         key=lambda instance: int(instance["spec"]["generation"]),
         default=None,
     )
 
 
-def is_left(store: ObjectStore, instance: Obj) -> bool:
+def is_of_deleted_pod(store: ObjectStore, instance: Obj) -> bool:
     """True while the containers of a deleted single Pod stop. They are no pod any more, and not the next Pod of that name."""
     if (uid := (instance["metadata"].get("annotations") or {}).get(SINGLE_POD)) is None:
         return False
@@ -44,10 +44,10 @@ def possible(instance: Obj) -> tuple[str, str]:
     return f"{spec['workload']}-{spec['replica']}", str(spec["workload"])
 
 
-def others(store: ObjectStore, instance: Obj) -> list[str]:
-    """Returns the names by which :func:`called` finds ``instance``."""
+def aliases_of(store: ObjectStore, instance: Obj) -> list[str]:
+    """Returns the names by which :func:`find_instance` finds ``instance``."""
     metadata = metadata_of(instance)
-    by_name = {name: called(store, metadata["namespace"], name) for name in possible(instance)}
+    by_name = {name: find_instance(store, metadata["namespace"], name) for name in possible(instance)}
     return [
         name for name, candidate in by_name.items() if candidate is not None and candidate["metadata"]["name"] == metadata["name"]
     ]

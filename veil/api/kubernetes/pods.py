@@ -14,7 +14,7 @@ from veil.manifest.kubernetes.shared_names import WORKLOAD_FORMS, kind_of
 from veil.manifest.pod_labels import JOB_INDEX, given_labels
 from veil.manifest.runtime_class import class_of
 from veil.rollout.instance import desired_of
-from veil.rollout.pod_identity import BEGUN_ANEW, DELETED, ENDING_SINCE
+from veil.rollout.pod_identity import DELETED, ENDING_SINCE, IDENTITY_SINCE
 from veil.types import LABEL_WORKLOAD, Obj, metadata_of
 from veil.wire.claims import claim_name
 
@@ -51,7 +51,7 @@ def pod(instance: Obj, workload: Obj | None, revision: Obj | None = None, hosted
 def identity(instance: Obj) -> str:
     """Returns the uid of the Instance's pod, which changes each time that a user restarts the Instance."""
     metadata = metadata_of(instance)
-    restarted_at = (metadata.get("annotations") or {}).get(BEGUN_ANEW)
+    restarted_at = (metadata.get("annotations") or {}).get(IDENTITY_SINCE)
     return (
         str(uuid.uuid5(uuid.NAMESPACE_OID, f"{metadata['uid']}/{restarted_at}")) if restarted_at else str(metadata.get("uid", ""))
     )
@@ -92,8 +92,8 @@ def _metadata(instance: Obj, template: Obj) -> Obj:
     marks, written = metadata.get("annotations") or {}, template.get("metadata") or {}
     if WRITTEN in marks:
         marks = metadata["annotations"] = {name: text for name, text in marks.items() if name != WRITTEN}
-    if BEGUN_ANEW in marks:
-        metadata["creationTimestamp"] = f"{marks[BEGUN_ANEW][:19]}Z"
+    if IDENTITY_SINCE in marks:
+        metadata["creationTimestamp"] = f"{marks[IDENTITY_SINCE][:19]}Z"
     if ENDING_SINCE in marks:
         metadata["deletionTimestamp"] = marks[ENDING_SINCE]
     if written.get("annotations"):

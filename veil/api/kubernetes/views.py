@@ -67,7 +67,11 @@ def _served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
         guest = WithGuests(store, caller.sees_guests).guest(obj["metadata"]["namespace"], obj["metadata"]["name"])
         view = pod(obj, workload, revision, guest and guest["pod"])
         view["metadata"]["labels"] = (hash_labels(stored_revision, store) if stored_revision else {}) | view["metadata"]["labels"]
-        if workload is not None and bare_pods.holds(workload) and workload["metadata"]["name"] in pod_names.others(store, obj):
+        if (
+            workload is not None
+            and bare_pods.holds(workload)
+            and workload["metadata"]["name"] in pod_names.aliases_of(store, obj)
+        ):
             view = bare_pods.running(workload, view)
         elif workload is None and is_of_once(
             obj
@@ -172,7 +176,7 @@ def also_about(event: Obj, store: ObjectStore) -> list[Obj]:
     if instance is None:
         return []
     pod_reference = {**about, "apiVersion": "v1", "kind": "Pod", "uid": identity(instance)}
-    references = [pod_reference, *({**pod_reference, "name": name} for name in pod_names.others(store, instance))]
+    references = [pod_reference, *({**pod_reference, "name": name} for name in pod_names.aliases_of(store, instance))]
     owner = store.find("Workload", about["namespace"], instance["spec"]["workload"])
     if owner is not None:
         metadata = metadata_of(owner)

@@ -10,7 +10,7 @@ from veil.access.rules import ApiAction
 from veil.api import watches
 from veil.api.access import rights
 from veil.api.access.actions import OBJECTS_ROUTE, action_on
-from veil.api.access.read_only_accounts import Guest
+from veil.api.access.read_only_accounts import ReadOnlyAccount
 from veil.api.kinds import BARE_POD, POD, Column, Kind
 from veil.api.kubernetes.evictions import COMMAND_HEADER, DRAIN
 from veil.api.kubernetes.held_pods import HeldPods
@@ -109,7 +109,7 @@ class ObjectRoutes:
             return reply(self._rendered(request, target.kind, obj))
         version = str(self._sources.store.resource_version)
         items = self._verbs.select(self._caller, target, query)
-        knows_all = not self._caller.controllers and not isinstance(self._caller, Guest) and self._caller.may(EVICTING)
+        knows_all = not self._caller.controllers and not isinstance(self._caller, ReadOnlyAccount) and self._caller.may(EVICTING)
         if target.kind.resource == PODS and not target.namespace and knows_all:
             command = request.headers.get(COMMAND_HEADER, "")
             items += self._backend.evictions.unlisted_pods(

@@ -4,7 +4,7 @@ import asyncio
 
 from aiohttp import web
 
-from veil.api.access.read_only_accounts import Guest
+from veil.api.access.read_only_accounts import ReadOnlyAccount
 from veil.api.routes.backend import Backend
 from veil.api.routes.replies import reply
 from veil.api.routes.requests import object_in
@@ -40,7 +40,7 @@ class OverviewRoutes:
 
     async def _report(self, request: web.Request) -> web.Response:
         assert self._sources.overview is not None
-        withheld = {"decisions": None, "approvesHere": False} if isinstance(self._caller, Guest) else {}
+        withheld = {"decisions": None, "approvesHere": False} if isinstance(self._caller, ReadOnlyAccount) else {}
         return reply(await self._sources.overview.report() | withheld)
 
     async def _approve_joiner(self, request: web.Request) -> web.Response:

@@ -5,7 +5,7 @@ from dataclasses import replace
 from aiohttp import web
 
 from veil.api import drafts, rounds, timelock_queue
-from veil.api.access.read_only_accounts import Guest
+from veil.api.access.read_only_accounts import ReadOnlyAccount
 from veil.api.kinds import INSTANCE, WORKLOAD
 from veil.api.kubernetes import use
 from veil.api.routes.backend import Backend
@@ -49,7 +49,7 @@ class ReportRoutes:
     async def _draft(self, request: web.Request) -> web.Response:
         assert self._sources.drafts is not None
         body = await object_in(request)
-        if isinstance(self._caller, Guest):
+        if isinstance(self._caller, ReadOnlyAccount):
             body = {**body, "account": self._caller.account}
         return reply(await drafts.respond(self._sources.drafts, body))
 

@@ -19,7 +19,7 @@ from veil.api.routes.requests import body_of, media_type, object_in, options_of
 from veil.api.status import Rejected
 from veil.api.streams import execs, forwards, logs, uplinks
 from veil.api.streams.attach import attach, attach_with_input, has_input
-from veil.api.targets import AUDITS, EVICTION, SPOKEN, RequestTarget, is_true
+from veil.api.targets import AUDITS, EVICTION, SESSION_SUBRESOURCES, RequestTarget, is_true
 from veil.api.verbs import patched
 from veil.client.kinds import GROUP
 from veil.client.requests import MERGE
@@ -50,7 +50,7 @@ class Subresources:
             return await self._audit(request, target)
         if target.subresource == "preview":
             return await self._preview(request, target)
-        if target.subresource in SPOKEN:
+        if target.subresource in SESSION_SUBRESOURCES:
             return await self._open_session(request, target)
         if target.subresource == ephemeral.SUBRESOURCE:
             return await ephemeral_containers.answer(request, self._backend, target, self._instance_to_enter(target))

@@ -12,7 +12,7 @@ from veil.client.kinds import NAMESPACES, PODS, WORKLOADS
 from veil.client.kubeconfig import KubeConfig
 from veil.client.requests import MERGE
 from veil.manifest.validation.pod_security import ENFORCE
-from veil.rollout.pod_identity import BEGUN_ANEW, ONCE
+from veil.rollout.pod_identity import IDENTITY_SINCE, ONCE
 from veil.types import Obj
 from veil.virtual_node.remote import RemoteNamespace
 
@@ -41,7 +41,7 @@ async def test_a_patch_and_an_update_add_one_each_until_the_pod_begins_anew(serv
     assert [list(status["state"]) for status in pod["status"]["ephemeralContainerStatuses"]] == [["waiting"]] * 2
     assert "cannot be changed" in (await add(api, {"image": "other"}))[1]
     live = served.store.get("Instance", "default", "hello-1-0")
-    annotations = live["metadata"]["annotations"] | {BEGUN_ANEW: "2030-01-01T00:00:00Z"}
+    annotations = live["metadata"]["annotations"] | {IDENTITY_SINCE: "2030-01-01T00:00:00Z"}
     served.store.put(live | {"metadata": live["metadata"] | {"annotations": annotations}})
     assert "ephemeral" not in (await api.ask("GET", PATH))[1]
 

@@ -10,7 +10,7 @@ from tests.doubles.api import FakeNode, a_workload, an_instance
 from veil.api.fields import check_fields
 from veil.api.kinds import KINDS, find_kind
 from veil.api.kubernetes.defaults import with_defaults
-from veil.api.kubernetes.pods import BEGUN_ANEW
+from veil.api.kubernetes.pods import IDENTITY_SINCE
 from veil.api.kubernetes.views import served as served_as
 from veil.api.ports import Caller
 from veil.client.kinds import DEPLOYMENTS, EVENTS, INSTANCES, PODS, WORKLOADS, Resource
@@ -60,7 +60,7 @@ async def test_events_of_an_instance_are_found_by_its_pod_and_its_owner(served: 
         await client.create(WORKLOADS, a_workload("other"), "default")
         served.store.put(an_instance())
         instance = served.store.get("Instance", "default", "hello-1-0")
-        marked = {**instance, "metadata": {**instance["metadata"], "annotations": {BEGUN_ANEW: "2026-01-01T00:00:00.5Z"}}}
+        marked = {**instance, "metadata": {**instance["metadata"], "annotations": {IDENTITY_SINCE: "2026-01-01T00:00:00.5Z"}}}
         InstanceEvents(served.store, SystemClock()).note_change(served.store.put(marked), {}, {"phase": "Running"})
 
         async def found(resource: Resource, name: str) -> list[str]:

@@ -10,7 +10,7 @@ import pytest
 from tests.doubles.disk_key import DISK_KEY
 from tests.unit.access.whole_node import OWNER, whole_node
 from tests.unit.node.world import HELLO
-from veil.api.access.read_only_accounts import Guest, as_seen
+from veil.api.access.read_only_accounts import ReadOnlyAccount, as_seen
 from veil.api.ports import Caller
 from veil.errors import StorageUnavailable
 from veil.node.free_room.exposure import ALL_BITS, KNOWN_BITS, OTHERS, SAVE_S, Exposure, known_bits
@@ -75,4 +75,4 @@ async def test_a_whole_node_counts_by_organisation_and_shows_no_guest(tmp_path: 
         {"organisation": member, "rounds": 30, "knownBits": known_bits(30, 10)},
         {"organisation": OTHERS, "rounds": 1, "knownBits": known_bits(1, 10)},
     ]
-    assert "exposure" not in as_seen(Guest(name="guest", account=OWNER), node)["status"]
+    assert "exposure" not in as_seen(ReadOnlyAccount(name="guest", account=OWNER), node)["status"]

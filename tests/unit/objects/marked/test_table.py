@@ -51,7 +51,9 @@ def test_the_table_has_exactly_the_stored_fields() -> None:
 
 @pytest.mark.long(in_ci=True)
 def test_every_text_field_of_every_kind_has_a_word() -> None:
-    written = {(kind.resource.api_version, kind.resource.kind) for kind in KINDS if kind.anchored or kind.grants or kind.needless}
+    written = {
+        (kind.resource.api_version, kind.resource.kind) for kind in KINDS if kind.anchored or kind.grants or kind.why_no_effect
+    }
     assert written <= {(obj["apiVersion"], obj["kind"]) for obj in manifests()}
     without_word, lacking = re.compile(rf"\b({'|'.join(WITHOUT_WORDS.values())})$"), []
     for form in (form for kind in {*APPLIED_KINDS, *(form.kind for form in FORMS)} for form in forms_of(kind)):
