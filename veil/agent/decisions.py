@@ -12,7 +12,7 @@ from veil.agent.backoff import History, Trouble, due_s
 from veil.agent.plan.keys import LABEL_SPEC, LABEL_VALUES, grace_of, is_added
 from veil.agent.plan.probes import ContainerHealth
 from veil.agent.plan.spec import GRACE_DEFAULT_S, InstancePlan, Planned, RestartPolicy
-from veil.manifest.job_policies import Says, forgives_nodes, verdict
+from veil.manifest.job_policies import FailureAction, forgives_nodes, verdict
 from veil.runtime.ports import Container, ContainerState
 
 ENDED = (ContainerState.EXITED, ContainerState.UNKNOWN)
@@ -187,13 +187,17 @@ def final(plan: InstancePlan, planned: Planned, container: Container | None, his
         return policy is RestartPolicy.NEVER and not _has_tries(plan, planned, history)
     succeeded = container is not None and container.exit_code == 0 and health.failed is None
     policy_says = verdict_on(plan, planned, container)
-    return succeeded or policy_says is Says.FAIL or (policy_says is Says.COUNT and not _has_tries(plan, planned, history))
+    return (
+        succeeded
+        or policy_says is FailureAction.FAIL
+        or (policy_says is FailureAction.COUNT and not _has_tries(plan, planned, history))
+    )
 
 
-def verdict_on(plan: InstancePlan, planned: Planned, container: Container | None) -> Says:
+def verdict_on(plan: InstancePlan, planned: Planned, container: Container | None) -> FailureAction:
     """Returns what the podFailurePolicy says of how a container ended. The end of one that is gone is unknown, and counts."""
     code = container.exit_code if container is not None else None
-    return verdict(plan.failure_rules, planned.name, code) if code else Says.COUNT
+    return verdict(plan.failure_rules, planned.name, code) if code else FailureAction.COUNT
 
 
 def may_try_again(plan: InstancePlan, planned: Planned, history: History) -> bool:
@@ -253,7 +257,7 @@ def _container(
         return [_do(Verb.CREATE, planned), _do(Verb.START, planned)]
     if history.interrupted:
         return _restart(planned, container, history, now_s, fresh=True, ignored=False)
-    ignored = verdict_on(plan, planned, container) is Says.IGNORE
+    ignored = verdict_on(plan, planned, container) is FailureAction.IGNORE
     fresh = ignored or has_old_values or plan.once or plan.policy is RestartPolicy.NEVER
     return _restart(planned, container, history, now_s, fresh=fresh, ignored=ignored)
 

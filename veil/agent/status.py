@@ -15,7 +15,7 @@ from veil.agent.backoff import History, Trouble, due_s
 from veil.agent.decisions import Observation, final, has_ended, is_late, next_containers, policy_of, verdict_on
 from veil.agent.plan.probes import ContainerHealth
 from veil.agent.plan.spec import InstancePlan, Planned
-from veil.manifest.job_policies import Says
+from veil.manifest.job_policies import FailureAction
 from veil.runtime.ports import Container, ContainerState
 from veil.wire.peers.containers import OOM_KILLED
 from veil.wire.placement.rounds import REASON_MAX_CHARS, InstanceStatus
@@ -285,7 +285,7 @@ def _summary(all_facts: list[_ContainerFacts], ever_started: bool, pulling: Coll
             return _Summary("Failed", LOST, f"{facts.name} is gone and restartPolicy is {policy_of(facts.plan, facts.planned)}")
         if facts.health.failed is None and facts.container.exit_code == 0:
             continue
-        if verdict_on(facts.plan, facts.planned, facts.container) is Says.FAIL:
+        if verdict_on(facts.plan, facts.planned, facts.container) is FailureAction.FAIL:
             return _Summary(
                 "Failed", POD_FAILURE_POLICY, f"{facts.end}, which its podFailurePolicy treats as final", facts.cause_of_end
             )

@@ -9,7 +9,7 @@ from itertools import groupby
 from typing import Any, NamedTuple
 
 
-class Says(StrEnum):
+class FailureAction(StrEnum):
     """Names what a rule makes of a failure."""
 
     FAIL = "FailJob"
@@ -20,15 +20,15 @@ class Says(StrEnum):
 class Rule(NamedTuple):
     """Holds one rule of a podFailurePolicy. Without ``codes`` it is about pods that their node has ended."""
 
-    says: Says
+    action: FailureAction
     container: str = ""
     """Names the container that the rule is about; empty for any."""
     codes: frozenset[int] = frozenset()
-    others: bool = False
+    is_negated: bool = False
     """True if the rule is about all exit codes except ``codes``."""
 
     def meets(self, container: str, exit_code: int) -> bool:
-        return bool(self.codes) and self.container in ("", container) and (exit_code in self.codes) != self.others
+        return bool(self.codes) and self.container in ("", container) and (exit_code in self.codes) != self.is_negated
 
 
 def rules_of(template: Mapping[str, Any]) -> tuple[Rule, ...]:
@@ -40,23 +40,25 @@ def rules_of(template: Mapping[str, Any]) -> tuple[Rule, ...]:
     for rule in (template.get("podFailurePolicy") or {}).get("rules") or ():
         codes = rule.get("onExitCodes") or {}
         values = frozenset(int(code) for code in codes.get("values") or ())
-        rules.append(Rule(Says(rule["action"]), str(codes.get("containerName", "")), values, codes.get("operator") == "NotIn"))
+        rules.append(
+            Rule(FailureAction(rule["action"]), str(codes.get("containerName", "")), values, codes.get("operator") == "NotIn")
+        )
     return tuple(rules)
 
 
-def verdict(rules: Collection[Rule], container: str, exit_code: int) -> Says:
+def verdict(rules: Collection[Rule], container: str, exit_code: int) -> FailureAction:
     """Returns the action of the first rule that matches this container and exit code; COUNT if none does."""
-    return next((rule.says for rule in rules if rule.meets(container, exit_code)), Says.COUNT)
+    return next((rule.action for rule in rules if rule.meets(container, exit_code)), FailureAction.COUNT)
 
 
-def on_disruption(rules: Collection[Rule]) -> Says:
+def on_disruption(rules: Collection[Rule]) -> FailureAction:
     """Returns what the rules say of a pod that its node has ended, or that was lost with it."""
-    return next((rule.says for rule in rules if not rule.codes), Says.COUNT)
+    return next((rule.action for rule in rules if not rule.codes), FailureAction.COUNT)
 
 
 def forgives_nodes(rules: Collection[Rule]) -> bool:
     """True if a pod that its node has ended does not count as failed."""
-    return on_disruption(rules) is Says.IGNORE
+    return on_disruption(rules) is FailureAction.IGNORE
 
 
 def is_met(policy: Any, succeeded: Collection[int]) -> bool:

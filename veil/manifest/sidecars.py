@@ -22,7 +22,7 @@ def lasting(template: Mapping[str, Any]) -> list[Any]:
     return [*(template.get("containers") or ()), *(init for init in inits if isinstance(init, Mapping) and is_sidecar(init))]
 
 
-def unlike(init: Mapping[str, Any], template: Mapping[str, Any]) -> list[str]:
+def differing_resources(init: Mapping[str, Any], template: Mapping[str, Any]) -> list[str]:
     """Returns the resources of which an init container gets another amount than its limit, or no fixed amount."""
     limits, names = (init.get("resources") or {}).get("limits") or {}, []
     for name, value in _asked(init).items():

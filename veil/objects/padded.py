@@ -15,7 +15,7 @@ from veil.fhe.encoding import Table
 from veil.fhe.ports import Encryptor
 from veil.types import ClusterId, Digest, Epoch, ObjectId, PeerId, Secret
 from veil.wire.codec import Message, decode, encode, sha256
-from veil.wire.merkle import led_to
+from veil.wire.merkle import root_from_proof
 from veil.wire.objects import Demand, Resources
 from veil.wire.placement.pads import PaddedDemand, PadsVoucher
 from veil.wire.signed import Signed, open_signed, verify_signature
@@ -89,7 +89,7 @@ def open_padded(demand: Demand, cluster: ClusterId, committee: Sequence[PeerId],
     padded_demand = open_signed(signed_demand, cluster, PaddedDemand)
     if (padded_demand.object_id, padded_demand.resources) != (demand.object_id, demand.resources):
         raise SignatureInvalid("the demand was made for another workload, or for other resources")
-    voucher = PadsVoucher(maker=signed_demand.signer, root=led_to(sha256(padded_demand.pad), padded_demand.path))
+    voucher = PadsVoucher(maker=signed_demand.signer, root=root_from_proof(sha256(padded_demand.pad), padded_demand.path))
     members = [member for member, _ in padded_demand.vouchers]
     if len(members) < threshold or members != sorted(set(members)) or not 1 <= members[0] <= members[-1] <= len(committee):
         raise SignatureInvalid("too few committee members vouch for the pad of a demand")

@@ -43,7 +43,7 @@ def proof_of(leaves: Sequence[Digest], index: int) -> tuple[Digest, ...]:
     return tuple(proof)
 
 
-def led_to(leaf: Digest, proof: Sequence[bytes]) -> Digest:
+def root_from_proof(leaf: Digest, proof: Sequence[bytes]) -> Digest:
     """Returns the root to which ``proof`` leads from ``leaf``."""
     node = leaf
     for sibling in proof:
@@ -53,4 +53,4 @@ def led_to(leaf: Digest, proof: Sequence[bytes]) -> Digest:
 
 def is_in(leaf: Digest, proof: Sequence[bytes], root: bytes) -> bool:
     """True if ``proof`` leads from ``leaf`` to ``root``."""
-    return led_to(leaf, proof) == root
+    return root_from_proof(leaf, proof) == root

@@ -2,7 +2,7 @@
 
 import pytest
 
-from veil.manifest.job_policies import Says, forgives_nodes, is_met, rules_of, verdict
+from veil.manifest.job_policies import FailureAction, forgives_nodes, is_met, rules_of, verdict
 
 FAILURES = {
     "podFailurePolicy": {
@@ -18,7 +18,7 @@ FAILURES = {
 def test_the_first_rule_that_is_about_a_failure_decides() -> None:
     rules = rules_of(FAILURES)
     said = [verdict(rules, name, code) for name, code in (("main", 42), ("other", 42), ("main", 1), ("main", 7))]
-    assert said == [Says.FAIL, Says.COUNT, Says.COUNT, Says.IGNORE]
+    assert said == [FailureAction.FAIL, FailureAction.COUNT, FailureAction.COUNT, FailureAction.IGNORE]
     assert (forgives_nodes(rules), forgives_nodes(())) == (True, False)
     assert rules_of({}) == ()
 

@@ -69,7 +69,7 @@ def is_deleted(instance: Obj) -> bool:
 def _written(workload: Obj) -> Obj:
     """Returns the template and the placement, as far as a Pod has fields for them."""
     spec, owner = workload["spec"], deployments.OWNER._replace(kind=kind_of(workload))
-    whole = pod_of(spec["template"], spec.get("placement") or {}, owner.pods_of(workload), owner.noted(workload))
+    whole = pod_of(spec["template"], spec.get("placement") or {}, owner.pods_of(workload), owner.ignored_fields(workload))
     return {name: value for name, value in whole.items() if name in fields_of("core/v1.PodSpec")}
 
 

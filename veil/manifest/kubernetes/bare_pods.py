@@ -63,7 +63,7 @@ def workload_of(pod: Obj) -> Obj:
     new, name = OWNER.workload_of({**pod, "spec": {"template": template}}, _ours), dig(metadata, ["name"])
     if not isinstance(name, str) or workload_name(name) == name or not isinstance(new["metadata"].get("annotations"), dict):
         return new
-    kept = OWNER.noted(new)
+    kept = OWNER.ignored_fields(new)
     kept.metadata["name"] = name
     return OWNER.with_note(new | {"metadata": new["metadata"] | {"name": workload_name(name)}}, kept)
 
@@ -182,7 +182,7 @@ def running(workload: Obj, pod: Obj) -> Obj:
 
 def ignored(workload: Obj) -> Iterator[tuple[Path, str]]:
     """Yields each field of the Pod behind ``workload`` that has no effect, with the reason."""
-    for path, why in OWNER.unheard(workload):
+    for path, why in OWNER.ineffective_fields(workload):
         yield of_pod(path), why
 
 

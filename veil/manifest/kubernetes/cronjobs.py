@@ -36,7 +36,7 @@ def ours(cronjob: Obj) -> Obj:
     rest = {name: value for name, value in spec.items() if name != "jobTemplate"}
     run = jobs.workload_of({"metadata": metadata if isinstance(metadata, dict) else {}, "spec": template.get("spec")})
     if other_fields := {name: value for name, value in template.items() if name not in ("metadata", "spec")}:
-        kept = jobs.OWNER.noted(run)
+        kept = jobs.OWNER.ignored_fields(run)
         kept.unread["jobTemplate"] = other_fields
         run = jobs.OWNER.with_note(run, kept)
     run_metadata = {name: value for name, value in run["metadata"].items() if value and name not in _PER_RUN_METADATA}
@@ -52,7 +52,7 @@ def shown(cronjob: Obj) -> Obj:
         run = jobs.job_of({"metadata": run_metadata, "spec": workload["spec"]})
         metadata = {name: value for name, value in run["metadata"].items() if name != "name"}
         fields = {name: value for name, value in run["spec"].items() if name != "selector"}
-        other_fields = jobs.OWNER.noted({"metadata": run_metadata}).unread.get("jobTemplate")
+        other_fields = jobs.OWNER.ignored_fields({"metadata": run_metadata}).unread.get("jobTemplate")
         spec["jobTemplate"] = {**(other_fields if isinstance(other_fields, dict) else {}), "metadata": metadata, "spec": fields}
     return {**cronjob, "apiVersion": jobs.BATCH_VERSION, "spec": spec}
 

@@ -78,7 +78,7 @@ def status_of(workload: Obj) -> Obj:
 
 def ignored(workload: Obj) -> Iterator[tuple[Path, str]]:
     """Yields each field of the DaemonSet behind ``workload`` that has no effect, with the reason."""
-    return OWNER.unheard(workload)
+    return OWNER.ineffective_fields(workload)
 
 
 def schema() -> Schema:

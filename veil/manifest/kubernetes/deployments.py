@@ -148,7 +148,7 @@ def available_of(status: Obj) -> int:
 
 def ignored(workload: Obj) -> Iterator[tuple[Path, str]]:
     """Yields each field of the Deployment behind ``workload`` that has no effect, with the reason."""
-    return OWNER.unheard(workload)
+    return OWNER.ineffective_fields(workload)
 
 
 def schema() -> Schema:

@@ -20,7 +20,7 @@ def in_template(workload: Obj) -> Obj:
     """Returns ``workload``, which may be malformed, with its init containers' valid resources moved into its template."""
     for owner in _OWNERS.values():
         with suppress(AttributeError, KeyError, TypeError):  # validation names what is malformed
-            kept = owner.noted(workload)
+            kept = owner.ignored_fields(workload)
             inits = [dict(init) for init in workload["spec"]["template"]["initContainers"]]
             moved = [init for init in inits if _is_valid(kept.containers.get(init["name"], {}).get("resources"))]
             for init in moved:
@@ -38,7 +38,7 @@ def in_annotation(workload: Obj) -> Obj:
     if not moved:
         return workload
     owner = _OWNERS[kind_of(workload)]
-    kept = owner.noted(workload)
+    kept = owner.ignored_fields(workload)
     for init in moved:
         kept.containers.setdefault(init["name"], {})["resources"] = init.pop("resources")
     return _with_inits(owner.with_note(workload, kept), inits)

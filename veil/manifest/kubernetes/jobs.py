@@ -174,7 +174,7 @@ def is_indexed(workload: Obj) -> bool:
 
 def ignored(workload: Obj) -> Iterator[tuple[Path, str]]:
     """Yields each field of the Job behind ``workload`` that has no effect, with the reason."""
-    return OWNER.unheard(workload)
+    return OWNER.ineffective_fields(workload)
 
 
 def schema() -> Schema:

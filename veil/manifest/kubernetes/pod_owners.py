@@ -23,7 +23,7 @@ from veil.manifest.kubernetes.pods import (
 )
 from veil.manifest.kubernetes.spreading import OwnPods
 from veil.manifest.schemas import API_VERSION, Schema
-from veil.manifest.sidecars import SMALLER, larger, unlike
+from veil.manifest.sidecars import SMALLER, differing_resources, larger
 from veil.manifest.values import gpus, organisations
 from veil.manifest.values.located import Path
 from veil.types import LABEL_WORKLOAD, Obj
@@ -112,7 +112,7 @@ class PodOwner(NamedTuple):
     def _pods(self, metadata: Obj, labels: Obj) -> OwnPods:
         return OwnPods(labels, metadata.get("name", ""), metadata.get("namespace", ""), self.unspread)
 
-    def noted(self, workload: Obj) -> IgnoredFields:
+    def ignored_fields(self, workload: Obj) -> IgnoredFields:
         """Returns the ignored fields that the annotation of ``workload`` keeps."""
         return IgnoredFields.read((workload["metadata"].get("annotations") or {}).get(self.note, ""), self._own)
 
@@ -196,11 +196,11 @@ class PodOwner(NamedTuple):
 
     def kept_of(self, workload: Obj) -> Obj:
         """Returns the fields of the written spec that have no effect here."""
-        return self.noted(workload).own
+        return self.ignored_fields(workload).own
 
-    def unheard(self, workload: Obj) -> Iterator[tuple[Path, str]]:
+    def ineffective_fields(self, workload: Obj) -> Iterator[tuple[Path, str]]:
         """Yields the fields of ``workload`` that have no effect, where that depends on more than one field."""
-        kept = self.noted(workload)
+        kept = self.ignored_fields(workload)
         template = (workload.get("spec") or {}).get("template") or {}
         if template and "selector" in kept.own and not self.pods_of(workload).are_found_by(kept.own["selector"]):
             yield (
@@ -212,7 +212,7 @@ class PodOwner(NamedTuple):
             gets_total = "is ignored: it gets what all containers request together, which is"
             if larger_resources := larger(written, template):
                 yield (*where, "resources"), f"{SMALLER} {' and '.join(larger_resources)}"
-            elif other_resources := unlike(written, template):
+            elif other_resources := differing_resources(written, template):
                 yield (*where, "resources"), f"{gets_total} another amount of {' and '.join(other_resources)}"
             if written.get("ports"):
                 yield (*where, "ports"), "is ignored: only a container that keeps running has ports"

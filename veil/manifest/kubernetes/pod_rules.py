@@ -102,7 +102,7 @@ def _naming(workload: Obj) -> Obj:
     """Returns the pod's fields of NAMING, such as hostname, which the translation has kept in its annotation."""
     kept: Obj = {}
     for owner in _OWNERS:
-        kept |= owner.noted(_notes(workload)).pod
+        kept |= owner.ignored_fields(_notes(workload)).pod
     return {name: kept[name] for name in NAMING if kept.get(name)}
 
 

@@ -207,8 +207,8 @@ def status_of(workload: Obj) -> Obj:
 
 def ignored(workload: Obj) -> Iterator[tuple[Path, str]]:
     """Yields each field of the StatefulSet behind ``workload`` that has no effect, with the reason."""
-    yield from OWNER.unheard(workload)
-    for name in filter(OWNER.noted(workload).pod.get, ("hostname", "subdomain")):
+    yield from OWNER.ineffective_fields(workload)
+    for name in filter(OWNER.ignored_fields(workload).pod.get, ("hostname", "subdomain")):
         yield ("spec", "template", "spec", name), "is ignored: a StatefulSet names its pods by their numbers and its serviceName"
     claims = OWNER.kept_of(workload).get(TEMPLATES)
     for index, claim in enumerate(claims if isinstance(claims, list) else ()):

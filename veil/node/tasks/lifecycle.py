@@ -1,7 +1,7 @@
 """Does for tasks what controllers and the acting home node do for other Workloads: Instances, status, end, time to live."""
 
 from veil.manifest.ending import RECORD, WorkOutcome, ended
-from veil.manifest.job_policies import Says, on_disruption, rules_of
+from veil.manifest.job_policies import FailureAction, on_disruption, rules_of
 from veil.manifest.kubernetes.once import is_once
 from veil.manifest.kubernetes.pods import is_bare
 from veil.manifest.kubernetes.task_pools import POOL
@@ -55,9 +55,9 @@ class TaskLifecycle:
     def _after_loss(self, run: Obj, reason: str, message: str) -> tuple[list[Obj], list[Obj]]:
         task, now_s = self._records.find(task_of(run)), self._clock.now_s()
         template = task["spec"]["template"] if task is not None else {}
-        action = Says.COUNT if reason == reasons.DELETED else on_disruption(rules_of(template))
-        tries = run["status"][POOL]["tries"] + run["status"]["restarts"] + (action is Says.COUNT)
-        if task is not None and action is not Says.FAIL and tries <= template.get("backoffLimit", 0):
+        action = FailureAction.COUNT if reason == reasons.DELETED else on_disruption(rules_of(template))
+        tries = run["status"][POOL]["tries"] + run["status"]["restarts"] + (action is FailureAction.COUNT)
+        if task is not None and action is not FailureAction.FAIL and tries <= template.get("backoffLimit", 0):
             return [new_run(task, run["spec"]["replica"], self._random, now_s, tries=tries)], [run]
         return [as_failed(run, reason, message, now_s)], []
 

@@ -15,7 +15,7 @@ from veil.agent.decisions import Observation
 from veil.agent.plan.probes import ContainerHealth
 from veil.agent.plan.spec import InstancePlan, Planned, RestartPolicy
 from veil.errors import ContainerFailed, ImageUnavailable
-from veil.manifest.job_policies import Says, verdict
+from veil.manifest.job_policies import FailureAction, verdict
 from veil.manifest.kubernetes.pods import POD_RULES
 from veil.pods.instances.records import PodRecord
 from veil.pods.instances.views import ContainerView, InstanceView, PodView
@@ -221,7 +221,9 @@ def _failure(plan: InstancePlan, pod: PodView | None, record: PodRecord, now_s: 
     planned = failed or plan.containers[0]
     ended = [Container(id=planned.spec.id, state=ContainerState.EXITED, exit_code=record.exit_code)] if failed else []
     limit = plan.restarts_max if plan.policy is RestartPolicy.NEVER else plan.restarts_max or 0
-    rules = plan.failure_rules if failed and verdict(plan.failure_rules, planned.name, record.exit_code) is Says.FAIL else ()
+    rules = (
+        plan.failure_rules if failed and verdict(plan.failure_rules, planned.name, record.exit_code) is FailureAction.FAIL else ()
+    )
     alone = replace(plan, containers=(planned,), inits=(), restarts_max=limit, failure_rules=rules)
     observation = Observation(now_s=now_s, histories={planned.name: History(count=limit or 0, last_s=now_s)})
     status = plain.instance_status(alone, ended, observation, pulling=()).status

@@ -10,7 +10,7 @@ from typing import Any
 
 from veil.agent.plan.spec import InstancePlan, RestartPolicy
 from veil.manifest.features import exit_rules_of
-from veil.manifest.job_policies import Rule, Says
+from veil.manifest.job_policies import FailureAction, Rule
 from veil.types import Obj
 
 WITHOUT_END = 2**31 - 1
@@ -37,16 +37,16 @@ def _drain_rule(plan: InstancePlan) -> Obj:
 
     It has to be the first rule, because a killed program has an exit code too.
     """
-    template_action = next((rule.says for rule in plan.failure_rules if not rule.codes), Says.IGNORE)
-    action = Says.IGNORE if template_action is Says.IGNORE else Says.COUNT
+    template_action = next((rule.action for rule in plan.failure_rules if not rule.codes), FailureAction.IGNORE)
+    action = FailureAction.IGNORE if template_action is FailureAction.IGNORE else FailureAction.COUNT
     return {"action": action.value, "onPodConditions": [{"type": "DisruptionTarget", "status": "True"}]}
 
 
 def _exit_rule(rule: Rule) -> Obj:
     """Returns the Job's rule about exit codes; an empty one for a rule that no failure can meet."""
     codes = sorted(rule.codes.intersection(EXIT_CODES))
-    if not codes and not rule.others:
+    if not codes and not rule.is_negated:
         return {}
     container = {"containerName": rule.container} if rule.container else {}
-    on_exit_codes = {**container, "operator": "NotIn" if rule.others else "In", "values": codes or [0]}
-    return {"action": rule.says.value, "onExitCodes": on_exit_codes}
+    on_exit_codes = {**container, "operator": "NotIn" if rule.is_negated else "In", "values": codes or [0]}
+    return {"action": rule.action.value, "onExitCodes": on_exit_codes}
