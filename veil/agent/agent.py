@@ -280,7 +280,7 @@ class Agent:
         An evicted Instance counts only once it restarts, because its images may be what filled the disk.
         """
         images = []
-        for desired in [desired for key, desired in self._assignments.all().items() if not self._evictions.rests(key)]:
+        for desired in [desired for key, desired in self._assignments.all().items() if not self._evictions.is_paused(key)]:
             for kind in ("containers", "initContainers"):
                 listed = desired.spec.get(kind)
                 names = (

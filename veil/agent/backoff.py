@@ -108,7 +108,7 @@ class Trouble:
         return now_s < self.until_s <= now_s + BACKOFF_MAX_S
 
 
-def again(
+def after_failure(
     before: Trouble | None,
     *,
     reason: str,

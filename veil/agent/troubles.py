@@ -4,7 +4,7 @@ import errno
 import logging
 import os
 
-from veil.agent.backoff import REFUSED_FIRST_S, REFUSED_MAX_S, Trouble, again
+from veil.agent.backoff import REFUSED_FIRST_S, REFUSED_MAX_S, Trouble, after_failure
 from veil.agent.status import CONTAINER_ERROR, DISK_PRESSURE, IMAGE_PULL
 from veil.errors import ImageUnavailable, VeilError
 from veil.types import Clock, ReplicaKey
@@ -50,12 +50,16 @@ class Troubles:
         status_reason = IMAGE_PULL if lacks_image else CONTAINER_ERROR
         if disk_full or _disk_is_full(error):
             status_reason, message, detail = DISK_PRESSURE, f"container {container} waits: the node's disk is full", ""
-        self.set(key, container, again(before, reason=status_reason, message=message, now_s=self._clock.now_s(), said=detail))
+        self.set(
+            key, container, after_failure(before, reason=status_reason, message=message, now_s=self._clock.now_s(), said=detail)
+        )
 
     def refused(self, key: ReplicaKey, container: str, reason: str, error: VeilError) -> None:
         """Notes that the node lacks something that the container asks for, and may have it soon."""
         before, now_s = self._by_key.get(key, {}).get(container), self._clock.now_s()
-        trouble = again(before, reason=reason, message=error.message, now_s=now_s, first_s=REFUSED_FIRST_S, most_s=REFUSED_MAX_S)
+        trouble = after_failure(
+            before, reason=reason, message=error.message, now_s=now_s, first_s=REFUSED_FIRST_S, most_s=REFUSED_MAX_S
+        )
         self.set(key, container, trouble)
 
     def over(self, key: ReplicaKey, container: str) -> None:

@@ -132,7 +132,7 @@ class LibP2PMesh:
     @property
     def published(self) -> tuple[str, ...]:
         """The multiaddrs to publish in the registry."""
-        return self._reach.told
+        return self._reach.published
 
     @property
     def pid(self) -> int | None:
@@ -309,7 +309,7 @@ class LibP2PMesh:
                 metrics.CONNECTIONS.set(head.members)
             case Published():
                 trials = tuple(Trial(PeerId(trial.peer), trial.tried, trial.reached) for trial in head.trials)
-                self._reach = Reach(told=head.addresses, trials=trials)
+                self._reach = Reach(published=head.addresses, trials=trials)
             case _:
                 logger.error("meshd sent an unexpected %s", type(head).__name__)
 

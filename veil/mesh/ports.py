@@ -53,7 +53,7 @@ class Trial(NamedTuple):
 class Reach:
     """Where other machines reach this node."""
 
-    told: tuple[str, ...] = ()
+    published: tuple[str, ...] = ()
     """The published multiaddrs; none if only this machine could dial them."""
     trials: tuple[Trial, ...] = ()
     """What the members that were asked last found at these addresses."""

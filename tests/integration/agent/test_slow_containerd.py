@@ -10,7 +10,7 @@ import pytest
 from tests.integration.agent.containerd_machine import Machine, desired
 from tests.integration.held import HELD_DEADLINE_S, held
 from tests.waiting import ENOUGH_S, until
-from veil.agent.backoff import again
+from veil.agent.backoff import after_failure
 from veil.agent.machine import image_pulls
 from veil.runtime.containerd.connection import ContainerdConnection, unreachable
 from veil.runtime.containerd.tasks import Tasks
@@ -37,7 +37,9 @@ async def test_containerd_is_held_at_each_step(machine: Machine, monkeypatch: py
 
     (key,) = wanted = desired(1)
     with monkeypatch.context() as slow:
-        slow.setattr(image_pulls, "again", partial(again, first_s=HELD_DEADLINE_S))  # the pause after two unfinished pulls
+        slow.setattr(
+            image_pulls, "again", partial(after_failure, first_s=HELD_DEADLINE_S)
+        )  # the pause after two unfinished pulls
         slow.setattr(ContainerdConnection, "call", slow_call)
         machine.agent.set_desired(wanted)
         await until(lambda: machine.agent.statuses()[key].ready, despite=(KeyError,), state=steps.copy)

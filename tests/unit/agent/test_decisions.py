@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from veil.agent.backoff import BACKOFF_MAX_S, BACKOFF_RESET_S, History, Trouble, again, due_s, first_start, restarted
+from veil.agent.backoff import BACKOFF_MAX_S, BACKOFF_RESET_S, History, Trouble, after_failure, due_s, first_start, restarted
 from veil.agent.decisions import Observation, Verb, decide
 from veil.agent.plan.keys import DesiredInstance, container_id, container_labels, grace_of, owner_of
 from veil.agent.plan.spec import GRACE_MAX_S, InstancePlan, LogPaths, Surroundings, plan_instance
@@ -121,7 +121,7 @@ def test_failed_attempts_wait_longer_and_longer() -> None:
     trouble: Trouble | None = None
     pauses = []
     for _ in range(7):
-        trouble = again(trouble, reason="r", message="m", now_s=NOW)
+        trouble = after_failure(trouble, reason="r", message="m", now_s=NOW)
         pauses.append(trouble.until_s - NOW)
     assert pauses == [10, 20, 40, 80, 160, BACKOFF_MAX_S, BACKOFF_MAX_S]
 
@@ -149,7 +149,7 @@ def test_a_pause_is_waited_for() -> None:
 
 def test_trouble_holds_back_its_container_only() -> None:
     plan = planned(count=2)
-    trouble = again(None, reason="ContainerError", message="m", now_s=NOW)
+    trouble = after_failure(None, reason="ContainerError", message="m", now_s=NOW)
     decision = decide(plan, [], Observation(troubles={"c0": trouble}, now_s=NOW))
     assert {action.container for action in decision.actions} == {"c1"}
     assert decision.wake_s == NOW + 10

@@ -12,7 +12,7 @@ import logging
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
-from veil.agent.backoff import BACKOFF_MAX_S, BACKOFF_RESET_S, Trouble, again
+from veil.agent.backoff import BACKOFF_MAX_S, BACKOFF_RESET_S, Trouble, after_failure
 from veil.agent.machine.disk_account import DiskAccount
 from veil.agent.machine.disk_use import (
     EVICTED_MIN_BYTES,
@@ -117,7 +117,9 @@ class Evictions:
         """Returns the guests of the node's share, or all other Instances. It leaves out those that wait after an eviction."""
         has_share = self._volumes.guests.lent_bytes() is not None
         return {
-            key: plan for key, plan in self._plans().items() if (has_share and not plan.own) == in_share and not self.rests(key)
+            key: plan
+            for key, plan in self._plans().items()
+            if (has_share and not plan.own) == in_share and not self.is_paused(key)
         }
 
     async def _look_at_disk(self) -> list[DiskPart]:
@@ -164,13 +166,13 @@ class Evictions:
         return parts
 
     def _none_is_leaving(self, plans: Mapping[ReplicaKey, InstancePlan]) -> bool:
-        return not any(key in self._pending or self.rests(key) for key in plans)
+        return not any(key in self._pending or self.is_paused(key) for key in plans)
 
     async def _enforce_limits(self, plans: Mapping[ReplicaKey, InstancePlan]) -> list[tuple[ReplicaKey, InstancePlan, Held]]:
         """Returns what the Instances hold, and evicts those that hold more than they may."""
         measured = []
         for key, plan in plans.items():
-            if key not in self._pending and not self.rests(key):
+            if key not in self._pending and not self.is_paused(key):
                 held = await self._measure(key, plan)
                 measured.append((key, plan, held))
                 if message := excess(plan, held):
@@ -201,7 +203,7 @@ class Evictions:
         now_s, before = self._clock.now_s(), self._pauses.get(key)
         if before is not None and now_s - before.until_s > BACKOFF_RESET_S:
             before = None
-        pause = again(before, reason=EVICTED, message=eviction.message, now_s=now_s)
+        pause = after_failure(before, reason=EVICTED, message=eviction.message, now_s=now_s)
         self._for_the_node.discard(key)
         if eviction.for_the_node:
             self._for_the_node.add(key)
@@ -220,7 +222,7 @@ class Evictions:
         (self._marks / key.text).write_text(eviction.message)
         self._marked[key.text] = eviction.message
 
-    def rests(self, key: ReplicaKey) -> bool:
+    def is_paused(self, key: ReplicaKey) -> bool:
         """True if an evicted Instance waits for its restart. Meanwhile nobody needs its images."""
         pause = self._pauses.get(key)
         return pause is not None and pause.holds(self._clock.now_s())
@@ -228,7 +230,7 @@ class Evictions:
     @property
     def given_up(self) -> frozenset[ReplicaKey]:
         """The Instances that wait here only because the node ran out of something: another node may take them."""
-        return frozenset(key for key in self._for_the_node if self.rests(key))
+        return frozenset(key for key in self._for_the_node if self.is_paused(key))
 
     def marked(self, key: ReplicaKey) -> str:
         """Returns why an Instance is not started again; empty for one that was not evicted for good."""

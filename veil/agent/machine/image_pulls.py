@@ -12,7 +12,7 @@ from dataclasses import replace
 from enum import StrEnum
 from typing import NamedTuple, Protocol
 
-from veil.agent.backoff import Trouble, again
+from veil.agent.backoff import Trouble, after_failure
 from veil.agent.status import IMAGE_PULL, IMAGE_REFUSED_BY_NODE, PULLING
 from veil.concurrency.slots import NamespaceSlots
 from veil.errors import DigestMismatch, ImageUnavailable, RuntimeUnavailable, VeilError
@@ -277,7 +277,7 @@ class ImagePulls:
         if before is not None and before.reason == IMAGE_PULL and before.holds(now_s):
             self._troubles[request] = replace(before, message=message)
         else:
-            self._troubles[request] = again(before, reason=IMAGE_PULL, message=message, now_s=now_s)
+            self._troubles[request] = after_failure(before, reason=IMAGE_PULL, message=message, now_s=now_s)
 
     async def _fetch(self, request: ImageRequest) -> str:
         """Returns the image's manifest. An image that is here, and will do, waits for no slot."""

@@ -181,7 +181,7 @@ class Roster:
         """Returns how many members this one is connected to, itself included."""
         return 1 + sum(entry.link == "up" for entry in self)
 
-    def weigh(self, signed: Signed, now_s: float) -> Statement | None:
+    def verify_if_new(self, signed: Signed, now_s: float) -> Statement | None:
         """Returns the verified claim if it says something new and its author may say it; else None.
 
         Whether it is new is decided first: most gossip is old, and a signature check costs 0.1 ms.
@@ -224,6 +224,6 @@ class Roster:
         accusing = self._organisations_of(known)
         return len(accusing) < DEATH_ACCUSERS_MAX and self._organisations.get(author, "") not in accusing
 
-    def testimony(self) -> tuple[Signed, ...]:
+    def signed_claims(self) -> tuple[Signed, ...]:
         """Returns all known claims, as their authors signed them: each subject's own claim before its accusations."""
         return tuple(signed for entry in self for signed in (entry.own, *entry.accusations()) if signed is not None)

@@ -202,7 +202,7 @@ class Swim:
     # What others say
 
     def _hear(self, signed: Signed, now_s: float) -> None:
-        claim = self.roster.weigh(signed, now_s)
+        claim = self.roster.verify_if_new(signed, now_s)
         if claim is None:
             return
         subject = PeerId(claim.peer)
@@ -214,7 +214,7 @@ class Swim:
             self._apply(entry, claim, signed, now_s)
 
     def _apply(self, entry: RosterEntry, claim: Statement, signed: Signed, now_s: float) -> None:
-        """Applies a claim that :meth:`Roster.weigh` found to be new."""
+        """Applies a claim that :meth:`Roster.verify_if_new` found to be new."""
         before, author = entry.member(), PeerId(signed.signer)
         self._news.add(entry.peer, claim.kind, author, signed)
         if claim.kind in ("alive", "left"):
@@ -334,7 +334,7 @@ class Swim:
         self._effects.append(SendFrame(peer, carried))
 
     def _send_whole_state(self, peer: PeerId, kind: str) -> None:
-        claims = (self._own, *self.roster.testimony())
+        claims = (self._own, *self.roster.signed_claims())
         self._effects.append(SendFrame(peer, SwimFrame(kind=kind, claims=claims)))  # type: ignore[arg-type]
 
     # What is done at intervals

@@ -9,18 +9,18 @@ from veil.types import PeerId
 
 def judge_reachability(reach: Reach, name: Callable[[PeerId], str]) -> ConditionVerdict:
     """Returns the verdict of the condition Dialled. ``name`` returns what people call a member."""
-    if not reach.told:
+    if not reach.published:
         return ConditionVerdict(
             False, "NotPublished", "this node publishes no address, because it listens only for its own machine"
         )
-    published = _join_with_and(reach.told)
+    published = _join_with_and(reach.published)
     if not reach.trials:
         return ConditionVerdict(True, "NotTried", f"no member has tried to reach this node at {published} yet")
     successes = [trial for trial in reach.trials if trial.reached]
     failed = _join_with_and(sorted(name(trial.peer) for trial in reach.trials if not trial.reached))
     if not successes:
         return ConditionVerdict(False, "ByNobody", f"{failed} tried to reach this node at {published}, and nothing answered")
-    reached_at = _join_with_and([address for address in reach.told if any(address in trial.reached for trial in successes)])
+    reached_at = _join_with_and([address for address in reach.published if any(address in trial.reached for trial in successes)])
     tried = _join_with_and(sorted(name(trial.peer) for trial in successes))
     if failed:
         return ConditionVerdict(

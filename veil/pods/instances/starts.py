@@ -5,7 +5,7 @@ from collections.abc import Collection
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple, Protocol
 
-from veil.agent.backoff import REFUSED_FIRST_S, REFUSED_MAX_S, Trouble, again
+from veil.agent.backoff import REFUSED_FIRST_S, REFUSED_MAX_S, Trouble, after_failure
 from veil.agent.machine.image_pulls import EveryImage, ImagePolicy
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.spec import InstancePlan
@@ -149,7 +149,7 @@ class PodStarts:
 
     def _fail(self, key: ReplicaKey, reason: str, message: str) -> None:
         before, now_s = self._troubles.get(key), self._clock.now_s()
-        self._troubles[key] = again(
+        self._troubles[key] = after_failure(
             before, reason=reason, message=message, now_s=now_s, first_s=REFUSED_FIRST_S, most_s=REFUSED_MAX_S
         )
 

@@ -19,17 +19,17 @@ def trial(peer: PeerId, *reached: str) -> Trial:
     ("reach", "verdict"),
     [
         (Reach(), (False, "NotPublished", "no address")),
-        (Reach(told=TOLD), (True, "NotTried", f"no member has tried to reach this node at {PUBLIC} and {PRIVATE} yet")),
+        (Reach(published=TOLD), (True, "NotTried", f"no member has tried to reach this node at {PUBLIC} and {PRIVATE} yet")),
         (
-            Reach(told=TOLD, trials=(trial(B, PUBLIC), trial(A, PUBLIC))),
+            Reach(published=TOLD, trials=(trial(B, PUBLIC), trial(A, PUBLIC))),
             (True, "ByPeers", f"peers reach this node at {PUBLIC}: a and b tried"),
         ),
         (
-            Reach(told=TOLD, trials=(trial(A, PRIVATE), trial(B))),
+            Reach(published=TOLD, trials=(trial(A, PRIVATE), trial(B))),
             (True, "BySome", f"a reached this node at {PRIVATE}, but b did not reach it at {PUBLIC} and {PRIVATE}"),
         ),
         (
-            Reach(told=TOLD, trials=(trial(A), trial(B))),
+            Reach(published=TOLD, trials=(trial(A), trial(B))),
             (False, "ByNobody", f"a and b tried to reach this node at {PUBLIC} and {PRIVATE}, and nothing answered"),
         ),
     ],
