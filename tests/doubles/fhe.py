@@ -19,7 +19,7 @@ from veil.fhe.circuits.spec import CircuitSpec
 from veil.fhe.decryption.quorum import Subset, answered, check_quorum, subsets, verdict
 from veil.fhe.encoding import SELECTED_MAX, SLOTS, Encoding, Table, default_encoding
 from veil.fhe.encryption.selection import selecting
-from veil.fhe.pads.batch import Made
+from veil.fhe.pads.batch import OwnBatch
 from veil.fhe.ports import Evaluation, Opened
 from veil.types import Digest, Epoch, Figures
 
@@ -83,12 +83,12 @@ class FakeEncryptor:
         table = np.frombuffer(hashlib.shake_256(seed).digest(SLOTS), np.uint8) % np.uint8(PHASES)
         return self._vector(TELEMETRY, table.tobytes(), seed[:16]), table
 
-    def make_pads(self, maker: bytes) -> Made:
+    def make_pads(self, maker: bytes) -> OwnBatch:
         """Pads are vectors of their tables, in clear; who made them stands before them."""
         seeds = tuple(self._random(32) for _ in range(PADS))
         pads, tables = zip(*map(self.remake_pad, seeds), strict=True)
         digests = tuple(hashlib.sha256(pad).digest() for pad in pads)
-        return Made(hashlib.sha256(maker).digest() + b"".join(pads), np.stack(tables), pads, seeds, digests)
+        return OwnBatch(hashlib.sha256(maker).digest() + b"".join(pads), np.stack(tables), pads, seeds, digests)
 
     def check_pads(self, maker: bytes, content: bytes) -> tuple[bytes, ...]:
         size = _HEADER.size + SLOTS

@@ -26,7 +26,7 @@ READERS = {
     "veil/chain/endpoints/endpoint.py:translated": "a chain's endpoint",
     "veil/chain/endpoints/refusals.py": "a chain's endpoint",
     "veil/chain/reverts.py:from_refusal": "a chain's endpoint",
-    "veil/chain/transactions/judgement.py:judged": "a chain's endpoint",
+    "veil/chain/transactions/judgement.py:classify_refusal": "a chain's endpoint",
     "veil/chain/transactions/keystore.py:_decrypted": "eth-keyfile",
     "veil/chain/transactions/remote_signer.py:_is_unknown": "a signing server",
     "veil/cli/diagnosis/cluster_checks.py": "Kubernetes",

@@ -107,7 +107,7 @@ class RegistryChain(OrganisationsClient):
         self._chain_id, self.cluster = chain_id, cluster_id(chain_id, self.registry)
         self.endpoints.are_unchecked = True
 
-    def heed(self, judge: Callable[[], Standstill | None]) -> None:
+    def set_standstill_source(self, judge: Callable[[], Standstill | None]) -> None:
         """Makes ``judge`` the source of :attr:`standstill`."""
 
         async def ask() -> Standstill | None:

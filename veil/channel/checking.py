@@ -25,14 +25,14 @@ class Checking:
         self._projection = projection
         self._signatures = signatures
 
-    def standing(self, update: Update) -> Authority:
+    def authority_at(self, update: Update) -> Authority:
         """Returns the rights and home nodes as of the update's block."""
         return Authority(self._projection, update.block)
 
     def check(self, attested: Attested) -> None:
         """Raises Untrusted unless the update's writer was allowed to write, and a majority of the home nodes signed for it."""
         update = attested.update
-        authority = self.standing(update)
+        authority = self.authority_at(update)
         self.check_writer(attested, authority)
         seats, signed = authority.seats(update.namespace), self.receivers(attested)
         if has_standby_channel(self._projection.policy()):

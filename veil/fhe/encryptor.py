@@ -54,7 +54,7 @@ class PublicKeyEncryptor:
     def uses_pads(self) -> bool:
         return self._encoding.telemetry == "pads"
 
-    def make_pads(self, maker: bytes) -> batch.Made:
+    def make_pads(self, maker: bytes) -> batch.OwnBatch:
         return batch.make(self._key, maker, self._blinding)
 
     def check_pads(self, maker: bytes, content: bytes) -> tuple[bytes, ...]:

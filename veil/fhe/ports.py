@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Literal, Protocol
 
 from veil.fhe.encoding import Table
-from veil.fhe.pads.batch import Made
+from veil.fhe.pads.batch import OwnBatch
 from veil.types import Digest, Epoch, Figures
 
 
@@ -79,7 +79,7 @@ class Encryptor(Protocol):
         """True if telemetry comes as differences under pads in this epoch, and in no other way."""
         ...
 
-    def make_pads(self, maker: bytes) -> Made:
+    def make_pads(self, maker: bytes) -> OwnBatch:
         """Returns a fresh batch that counts for ``maker`` alone. Takes a core for a second or more."""
         ...
 

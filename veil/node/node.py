@@ -167,7 +167,7 @@ async def _watch_standstills(parts: NodeParts) -> None:
         on_change=on_change,
         light_client=state.light_client,
     )
-    base.chain.heed(watch.standstill)
+    base.chain.set_standstill_source(watch.standstill)
     state.follower.judge_live = watch.is_live
     state.follower.judge_away = lambda: watch.failure
     await watch.run()

@@ -5,7 +5,7 @@ import asyncio
 from veil.chain.client import RegistryChain
 from veil.chain.governance.deploy import ADMIN
 from veil.chain.governance.timelock_events import read_timelock
-from veil.chain.governance.timelock_queue import shown
+from veil.chain.governance.timelock_queue import describe_operation
 from veil.chain.governance.upgrades import timelock_among
 from veil.chain.records import role_id
 from veil.store.projection import Projection
@@ -40,4 +40,4 @@ class TimelockQueue:
         if timelock is None:
             return []
         history = await read_timelock(chain.endpoints, timelock.address, chain.deploy_block)
-        return [shown(operation, chain.registry) for operation in history.waiting]
+        return [describe_operation(operation, chain.registry) for operation in history.waiting]

@@ -9,7 +9,7 @@ import logging
 from collections.abc import Callable, Iterable
 
 from veil.errors import SignatureInvalid, StorageUnavailable, WireInvalid
-from veil.fhe.pads.batch import Made
+from veil.fhe.pads.batch import OwnBatch
 from veil.placement.committee.admissions import Admissions
 from veil.placement.committee.content_keys import KeyKeeper
 from veil.placement.committee.holders import KnownHolders
@@ -360,7 +360,7 @@ class Core:
             effects = [effect for role in roles for effect in role.on_content(digest, content)]
             return self._report_locally(effects + self.held_pads.on_content(digest, content, is_new=is_new))
 
-    def on_pads_made(self, epoch: int, batch: Digest, made: Made | None) -> Effects:
+    def on_pads_made(self, epoch: int, batch: Digest, made: OwnBatch | None) -> Effects:
         """Handles the result of a MakePads; ``made`` is None if it failed."""
         return self.own_pads.on_made(epoch, batch, made)
 

@@ -48,7 +48,7 @@ class LogCursor:
     def __init__(self, rpc: Rpc, registry: Address, tip: int, head: RegistryHead, known: Sequence[Block], kept: Unproven) -> None:
         self.rpc = rpc
         self.registry = registry
-        self.told_by_another = bool(known)
+        self.has_unconfirmed_blocks = bool(known)
         """True until this endpoint has confirmed the remembered blocks of another endpoint or an earlier run."""
         self.tip = tip
         self.head = head
@@ -85,7 +85,7 @@ class LogCursor:
         """Continues with the endpoint ``rpc``."""
         if rpc is not self.rpc:
             self.begin_again()
-            self.rpc, self.told_by_another = rpc, True
+            self.rpc, self.has_unconfirmed_blocks = rpc, True
             self.ranges = Ranges(rpc, self.registry)
             self.mismatches = self.unproven = self.lost = 0
 
@@ -138,7 +138,7 @@ class LogCursor:
         if not self.unchecked:
             self.fetched = tip
         self.mismatches = self.unproven = 0
-        self.told_by_another = False
+        self.has_unconfirmed_blocks = False
         if self.promised is not None and self.promised.rv <= self.head.rv:
             self.promised = None
 

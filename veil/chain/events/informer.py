@@ -213,7 +213,7 @@ class Informer:
                 )
             return False
         cursor.lost = 0
-        if cursor.tip_hash is not None and not cursor.told_by_another:
+        if cursor.tip_hash is not None and not cursor.has_unconfirmed_blocks:
             return _from_hex(at_tip) == cursor.tip_hash
         if cursor.tip_hash not in (None, _from_hex(at_tip)):
             return False
@@ -224,7 +224,7 @@ class Informer:
             return False
         if cursor.tip_hash is None:
             cursor.remember(cursor.tip, _from_hex(at_tip), cursor.head)
-        cursor.told_by_another = False
+        cursor.has_unconfirmed_blocks = False
         return True
 
     async def _roll_back(self, cursor: LogCursor, *, strict: bool = False) -> Rollback:
@@ -250,7 +250,7 @@ class Informer:
         if older and not has_any:
             raise ChainUnavailable(f"{cursor.rpc.name} has none of the remembered blocks", hint="use another RPC endpoint")
         logger.warning("no remembered block is canonical: reading the chain again from block %d", self._start)
-        cursor.told_by_another = False
+        cursor.has_unconfirmed_blocks = False
         return cursor.back_to(self._start, EMPTY_HEAD)
 
     async def _confirmed_head(self, cursor: LogCursor, block: SeenBlock, *, strict: bool) -> RegistryHead | None:
@@ -258,14 +258,14 @@ class Informer:
 
         With ``strict``, it also returns None if the endpoint cannot tell, because it has no state of that block.
         """
-        if block.head is not None and not cursor.told_by_another:
+        if block.head is not None and not cursor.has_unconfirmed_blocks:
             return block.head
         head = await self._head_at(cursor, "0x" + block.hash.hex(), expected=block.head)
         if head is None and not strict:
             return block.head
         if block.head not in (None, head):
             return None
-        cursor.told_by_another = False
+        cursor.has_unconfirmed_blocks = False
         return head
 
     async def _advance(self, cursor: LogCursor, latest: Header) -> list[Item]:
@@ -335,7 +335,7 @@ class Informer:
         cursor.mismatches += 1
         if cursor.mismatches == 1 and cursor.head == EMPTY_HEAD:
             await self._check_first_block()
-        if cursor.told_by_another and cursor.mismatches > 1:
+        if cursor.has_unconfirmed_blocks and cursor.mismatches > 1:
             return [await self._roll_back(cursor, strict=True)]
         if cursor.mismatches >= MISMATCH_ATTEMPTS:
             raise HeadMismatch(

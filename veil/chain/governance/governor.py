@@ -15,7 +15,7 @@ from veil.chain.events.logs import RawLog
 from veil.chain.events.plain_logs import PlainLogs
 from veil.chain.governance.timelock import NONE, ContractCall, Operation, Timelock
 from veil.chain.governance.timelock import id_of as operation_id
-from veil.chain.governance.timelock_events import told_by_all
+from veil.chain.governance.timelock_events import answers_of_all
 from veil.chain.queries import try_call
 from veil.errors import Conflict, Refused, Untrusted
 from veil.types import Address
@@ -88,7 +88,7 @@ class Governor:
 
     async def proposals(self, near_block: int) -> list[Proposal]:
         """Returns all proposals that any endpoint shows, the oldest first. Raises ChainUnavailable, Untrusted."""
-        answers = await told_by_all(self._endpoints, lambda url: self._proposals_from(url, near_block))
+        answers = await answers_of_all(self._endpoints, lambda url: self._proposals_from(url, near_block))
         return sorted(
             {proposal.id: proposal for answer in answers for proposal in answer}.values(), key=lambda proposal: proposal.ends_at_s
         )

@@ -47,14 +47,14 @@ async def read_timelock(endpoints: Endpoints, timelock: Address, near_block: int
     """
     waiting: dict[bytes, Operation] = {}
     holders: dict[str, set[Address]] = {}
-    for answer in await told_by_all(endpoints, lambda url: _state_from(url, timelock, near_block)):
+    for answer in await answers_of_all(endpoints, lambda url: _state_from(url, timelock, near_block)):
         waiting |= {operation.id: operation for operation in answer.waiting}
         for role, accounts in answer.holders.items():
             holders.setdefault(role, set()).update(accounts)
     return TimelockState(sorted(waiting.values(), key=lambda operation: operation.ready_at_s), holders)
 
 
-async def told_by_all(endpoints: Endpoints, ask: Callable[[str], Awaitable[T]]) -> list[T]:
+async def answers_of_all(endpoints: Endpoints, ask: Callable[[str], Awaitable[T]]) -> list[T]:
     """Returns the answers of all endpoints that answer. Raises ChainUnavailable or Untrusted if none does."""
     answers = await asyncio.gather(*map(ask, endpoints.urls), return_exceptions=True)
     results: list[T] = []

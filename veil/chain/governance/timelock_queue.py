@@ -19,7 +19,7 @@ def effects(calls: Sequence[ContractCall], registry: str, timelock: str = "") ->
     return texts
 
 
-def shown(operation: Operation, registry: str) -> dict[str, Any]:
+def describe_operation(operation: Operation, registry: str) -> dict[str, Any]:
     """Returns a scheduled operation as commands print it."""
     return {
         "operation": operation.id.hex(),

@@ -89,7 +89,7 @@ class Account:
         )
 
 
-def judged(flight: Flight, error: RpcRefused, account: Account, *, again: bool) -> Exception | None:
+def classify_refusal(flight: Flight, error: RpcRefused, account: Account, *, again: bool) -> Exception | None:
     """Returns the exception that ``error`` stands for, or None if the endpoint has accepted the transaction.
 
     ``again`` says that an earlier attempt got no answer, so the endpoint may have accepted the transaction then.
@@ -100,7 +100,7 @@ def judged(flight: Flight, error: RpcRefused, account: Account, *, again: bool) 
     if max(account.used, account.free) > flight.nonce:
         return NonceTaken()
     if account.balance_wei < flight.cost_wei:
-        return poor(flight.transaction["from"], account.balance_wei, flight.cost_wei)
+        return insufficient_funds_error(flight.transaction["from"], account.balance_wei, flight.cost_wei)
     offered = f"{(fees.most if fees.tip is None else fees.tip) / 10**9:g} gwei"
     if fees.most < account.base_fee_wei:
         return TooCheap(offered, message, floor=False)
@@ -111,13 +111,13 @@ def judged(flight: Flight, error: RpcRefused, account: Account, *, again: bool) 
     if _NONCE.search(message):
         return NonceTaken()
     if _POOR.search(message):
-        return poor(flight.transaction["from"], account.balance_wei, flight.cost_wei)
+        return insufficient_funds_error(flight.transaction["from"], account.balance_wei, flight.cost_wei)
     if _FEE.search(message) and not _OVER_A_LIMIT.search(message):
         return TooCheap(offered, message, floor=True)
     return None if again else translated(error)
 
 
-def poor(address: str, balance_wei: int, needed_wei: int) -> VeilError:
+def insufficient_funds_error(address: str, balance_wei: int, needed_wei: int) -> VeilError:
     """Returns the error for an account that cannot pay."""
     balance, needed = Context(3, ROUND_DOWN).divide(balance_wei, 10**18), Context(3, ROUND_UP).divide(needed_wei, 10**18)
     return Refused(

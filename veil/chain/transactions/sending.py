@@ -21,7 +21,14 @@ from veil.chain.endpoints.rpc import Call, Rpc, RpcAnswer, RpcRefused
 from veil.chain.transactions.batching import Batcher
 from veil.chain.transactions.fees import FeeCeiling, Fees, GasPrice
 from veil.chain.transactions.flight import Flight
-from veil.chain.transactions.judgement import Account, EndpointBehind, NonceTaken, TooCheap, judged, poor
+from veil.chain.transactions.judgement import (
+    Account,
+    EndpointBehind,
+    NonceTaken,
+    TooCheap,
+    classify_refusal,
+    insufficient_funds_error,
+)
 from veil.chain.transactions.signer import Signer
 from veil.errors import ChainUnavailable, LimitExceeded, VeilError
 from veil.types import Clock
@@ -189,7 +196,7 @@ class TransactionBatches:
                 return meaning
             balance = int(await rpc.call(str, "eth_getBalance", request.sender, "latest"), 16)
             cannot_pay = balance < request.value_wei or (not balance and market.price.wei)
-            return poor(request.sender, balance, request.value_wei) if cannot_pay else error
+            return insufficient_funds_error(request.sender, balance, request.value_wei) if cannot_pay else error
         if needed > market.block_gas:
             return LimitExceeded(
                 f"this needs {needed:,} gas, and a block of this chain has room for {market.block_gas:,}",
@@ -278,7 +285,7 @@ class TransactionBatches:
             refused = [flight for flight, error in zip(flights, errors, strict=True) if error]
             account = await Account.read(rpc, self._signer.address, refused)
             return [
-                judged(flight, error, account, again=tries > 1) if error else None
+                classify_refusal(flight, error, account, again=tries > 1) if error else None
                 for flight, error in zip(flights, errors, strict=True)
             ]
 

@@ -7,7 +7,7 @@ from pathlib import Path
 from veil.chain.client import RegistryChain
 from veil.chain.governance import upgrades
 from veil.chain.governance.time_to_leave import safe_delay_s, too_short
-from veil.chain.governance.timelock_queue import shown
+from veil.chain.governance.timelock_queue import describe_operation
 from veil.chain.governance.unsigned import UnsignedRegistry
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.cli.superseded import superseded
@@ -47,7 +47,7 @@ async def _check_governance(chain: RegistryChain, near_block: int) -> AsyncItera
     governing = await upgrades.governing_of(chain, near_block)
     if governing is None:
         return
-    operations = [shown(operation, chain.registry) for operation in await governing.waiting()]
+    operations = [describe_operation(operation, chain.registry) for operation in await governing.waiting()]
     for operation in operations:
         yield CheckResult("scheduled", Level.WARN, f"from {operation['readyAt']} on: {'; '.join(operation['does'])}", TODO)
     if not operations:

@@ -99,11 +99,14 @@ def changes(output: str, directory: Path) -> None:
 
     async def read() -> list[dict[str, Any]]:
         from veil.chain.governance import upgrades
-        from veil.chain.governance.timelock_queue import shown
+        from veil.chain.governance.timelock_queue import describe_operation
 
         async with registry(directory, None) as chain:
             operations, now_s = await upgrades.scheduled(chain, first_block(directory)), await upgrades.now_s_of(chain)
-            return [{**shown(operation, chain.registry), "ready": operation.ready_at_s <= now_s} for operation in operations]
+            return [
+                {**describe_operation(operation, chain.registry), "ready": operation.ready_at_s <= now_s}
+                for operation in operations
+            ]
 
     entries = asyncio.run(read())
     if output == "json":
@@ -141,11 +144,11 @@ def cancel(operation: "Digest", output: str, keystore: "Path | str | None", dire
 def _end(operation: "Digest", state: str, output: str, keystore: "Path | str | None", directory: Path) -> None:
     async def act() -> dict[str, Any]:
         from veil.chain.governance import upgrades
-        from veil.chain.governance.timelock_queue import shown
+        from veil.chain.governance.timelock_queue import describe_operation
 
         async with registry(directory, keystore) as chain:
             end = upgrades.execute if state == "Done" else upgrades.cancel
-            return {"state": state, **shown(await end(chain, operation, first_block(directory)), chain.registry)}
+            return {"state": state, **describe_operation(await end(chain, operation, first_block(directory)), chain.registry)}
 
     fields = asyncio.run(act())
     if output == "json":

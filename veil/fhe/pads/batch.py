@@ -52,7 +52,7 @@ BATCH_BYTES = _HEADER.size + sum(_PARTS)
 
 
 @dataclass(frozen=True, slots=True)
-class Made:
+class OwnBatch:
     """Holds a batch that this node has made.
 
     ``tables`` reveal every difference that was sent under them: never write them to a disk.
@@ -70,7 +70,7 @@ class Made:
     """Each pad has its SHA-256 digest here."""
 
 
-def make(key: PublicKey, context: bytes, blinding: Blinding = WIDE) -> Made:
+def make(key: PublicKey, context: bytes, blinding: Blinding = WIDE) -> OwnBatch:
     """Makes a fresh batch for the node that ``context`` names. Takes about a second of one core."""
     seeds = tuple(os.urandom(SEED_BYTES) for _ in range(PADS))
     sent, openings = _encrypted(key, seeds)
@@ -85,7 +85,7 @@ def make(key: PublicKey, context: bytes, blinding: Blinding = WIDE) -> Made:
         + _packed(answers.tables, _TABLE_BITS)
     )
     pads = _telemetry(key, sent)
-    return Made(content, openings.tables.astype(np.uint8), pads, seeds, tuple(hashlib.sha256(pad).digest() for pad in pads))
+    return OwnBatch(content, openings.tables.astype(np.uint8), pads, seeds, tuple(hashlib.sha256(pad).digest() for pad in pads))
 
 
 def remake(key: PublicKey, seed: bytes) -> tuple[bytes, npt.NDArray[np.uint8]]:

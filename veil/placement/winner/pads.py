@@ -13,7 +13,7 @@ import numpy as np
 
 from veil.errors import SignatureInvalid
 from veil.fhe.encoding import SLOTS, Table
-from veil.fhe.pads.batch import Made
+from veil.fhe.pads.batch import OwnBatch
 from veil.objects.padded import ProvenPad
 from veil.placement.effects import AskPads, DropContent, Effects, MakePads
 from veil.placement.local import Local
@@ -73,7 +73,7 @@ class OwnPad(NamedTuple):
 class _Batch:
     epoch: int
     digest: Digest
-    made: Made
+    made: OwnBatch
     made_s: float
     used: int = 0
     holders: dict[PeerId, bytes] = field(default_factory=dict)
@@ -193,7 +193,7 @@ class OwnPads:
             effects.append(MakePads(parts.key_epoch.epoch))
         return effects + [effect for batch in own for effect in self._ask(batch, parts)]
 
-    def on_made(self, epoch: int, digest: Digest, made: Made | None) -> Effects:
+    def on_made(self, epoch: int, digest: Digest, made: OwnBatch | None) -> Effects:
         """Takes a new batch; ``made`` is None when it could not be made."""
         self._making = False
         if made is None:

@@ -18,7 +18,7 @@ from veil.fhe.encryption import product, publickey, ring, vectors
 from veil.fhe.encryption.openings import PadOpenings, drawn
 from veil.fhe.encryptor import PublicKeyEncryptor
 from veil.fhe.pads import blinding, parameters, proof
-from veil.fhe.pads.batch import Made, check, make, remake
+from veil.fhe.pads.batch import OwnBatch, check, make, remake
 from veil.fhe.pads.blinding import WIDE, Narrow
 from veil.fhe.pads.difference import add, difference, lasting_part
 from veil.fhe.pads.parameters import BOUNDS_128, BOUNDS_132, NarrowBounds, narrow_bounds
@@ -31,12 +31,12 @@ KEY_132 = publickey.generate(SECRET, 2.0**-48.32, 3)
 
 
 @pytest.fixture(scope="module")
-def made() -> Made:
+def made() -> OwnBatch:
     return make(KEY, OWN, NARROW)
 
 
 @pytest.mark.long(in_ci=True)
-def test_members_take_it_and_a_wide_one_is_none(made: Made) -> None:
+def test_members_take_it_and_a_wide_one_is_none(made: OwnBatch) -> None:
     assert check(KEY, OWN, made.content, NARROW) == made.pads
     wide = make(KEY, OWN).content
     for content, kind in ((made.content, WIDE), (wide, NARROW), (wide[:4] + b"\2" + wide[5:], NARROW)):
@@ -47,7 +47,7 @@ def test_members_take_it_and_a_wide_one_is_none(made: Made) -> None:
 
 
 @pytest.mark.long(in_ci=True)
-def test_an_epoch_whose_demands_are_pads_takes_narrow_proofs_alone(made: Made) -> None:
+def test_an_epoch_whose_demands_are_pads_takes_narrow_proofs_alone(made: OwnBatch) -> None:
     text = structs.replace(default_encoding(), telemetry="pads", demands="pads").to_json()
     assert PublicKeyEncryptor(KEY.to_bytes(), text).check_pads(OWN, made.content) == made.pads
     earlier = structs.replace(default_encoding(), telemetry="pads", demands="repeated").to_json()
@@ -56,7 +56,7 @@ def test_an_epoch_whose_demands_are_pads_takes_narrow_proofs_alone(made: Made) -
 
 
 @pytest.mark.long
-def test_keys_of_132_bits_have_bounds_and_a_version_of_their_own(made: Made) -> None:
+def test_keys_of_132_bits_have_bounds_and_a_version_of_their_own(made: OwnBatch) -> None:
     text = structs.replace(default_encoding(), telemetry="pads", demands="pads").to_json()
     encryptor = PublicKeyEncryptor(KEY_132.to_bytes(), text)
     own = encryptor.make_pads(OWN)
@@ -71,7 +71,7 @@ def test_released_epochs_keep_their_bounds() -> None:
     assert narrow_bounds(KEY).waves_max[0] == 5 * math.sqrt(DEGREE) * 86_400
 
 
-def test_whoever_has_a_pads_seed_makes_it_again(made: Made) -> None:
+def test_whoever_has_a_pads_seed_makes_it_again(made: OwnBatch) -> None:
     for place in (0, 255):
         pad, table = remake(KEY, made.seeds[place])
         assert pad == made.pads[place]
@@ -149,7 +149,7 @@ def test_a_proof_holds_for_its_own_version_alone(monkeypatch: pytest.MonkeyPatch
     assert [version for version, kind in kinds.items() if proof.is_sound(KEY, OWN, pads, shown, kind)] == [3]
 
 
-def test_pads_that_differ_by_a_table_count_as_one(made: Made) -> None:
+def test_pads_that_differ_by_a_table_count_as_one(made: OwnBatch) -> None:
     """Else a maker could add a table to a used pad, prove the sum, and send the same telemetry vectors under it."""
     pad = made.pads[0]
     shifted = add(pad, KEY.name, difference(made.tables[1], made.tables[0]))

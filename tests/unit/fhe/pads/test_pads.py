@@ -16,7 +16,7 @@ from veil.fhe.encryption import publickey, ring, vectors
 from veil.fhe.encryption.openings import PadOpenings
 from veil.fhe.encryptor import PublicKeyEncryptor
 from veil.fhe.pads import blinding, parameters, proof
-from veil.fhe.pads.batch import BATCH_BYTES, Made, check, make
+from veil.fhe.pads.batch import BATCH_BYTES, OwnBatch, check, make
 from veil.fhe.pads.difference import DIFFERENCE_BYTES, add, difference
 from veil.fhe.pads.proof import PadProof
 from veil.types import Figures
@@ -26,7 +26,7 @@ SEED = 8
 
 
 @pytest.fixture(scope="module")
-def made() -> Made:
+def made() -> OwnBatch:
     return make(KEY, OWN)
 
 
@@ -36,7 +36,7 @@ def phases(vector: bytes) -> np.ndarray:
 
 
 @pytest.mark.long(in_ci=True)
-def test_a_difference_under_a_pad_is_a_ciphertext_of_the_table(made: Made) -> None:
+def test_a_difference_under_a_pad_is_a_ciphertext_of_the_table(made: OwnBatch) -> None:
     encoding = default_encoding()
     for place, cpu_milli in enumerate((0, 700, 64_000)):
         figures = Figures(cpu_milli=cpu_milli, memory_bytes=cpu_milli << 22, disk_bytes=1 << 40, gpu_count=place)
@@ -48,7 +48,7 @@ def test_a_difference_under_a_pad_is_a_ciphertext_of_the_table(made: Made) -> No
         assert np.abs(noise).max() < 2**39, "that of rounding to 32 bits"
 
 
-def test_a_difference_can_be_any_whatever_the_table(made: Made) -> None:
+def test_a_difference_can_be_any_whatever_the_table(made: OwnBatch) -> None:
     """Each value of a slot of the pad gives another difference: uniform pads make uniform differences."""
     assert set(np.unique(made.tables)) == set(range(32))
     pads = np.repeat(np.arange(32, dtype=np.uint8), vectors.DIMENSION).reshape(32, -1)
@@ -57,20 +57,20 @@ def test_a_difference_can_be_any_whatever_the_table(made: Made) -> None:
         assert len(sent) == 32
 
 
-def test_a_difference_of_another_length_is_refused(made: Made) -> None:
+def test_a_difference_of_another_length_is_refused(made: OwnBatch) -> None:
     for sent in (b"", bytes(DIFFERENCE_BYTES - 1), bytes(DIFFERENCE_BYTES + 1)):
         with pytest.raises(CiphertextInvalid):
             add(made.pads[0], KEY.name, sent)
 
 
 @pytest.mark.long
-def test_both_verifiers_take_an_honest_batch(made: Made) -> None:
+def test_both_verifiers_take_an_honest_batch(made: OwnBatch) -> None:
     assert check(KEY, OWN, made.content) == made.pads
     assert accepts_batch(KEY.to_bytes(), OWN, made.content)
 
 
 @pytest.mark.long(in_ci=True)
-def test_a_batch_counts_for_its_maker_and_its_key_alone(made: Made) -> None:
+def test_a_batch_counts_for_its_maker_and_its_key_alone(made: OwnBatch) -> None:
     others = publickey.generate(SECRET, 2.0**-49.9, 3)
     for key, context in ((KEY, b"cluster|another"), (others, OWN)):
         with pytest.raises(CiphertextInvalid):
@@ -79,7 +79,7 @@ def test_a_batch_counts_for_its_maker_and_its_key_alone(made: Made) -> None:
 
 @pytest.mark.simulation(in_ci=True)
 @pytest.mark.parametrize("at", [0, 6, 20, 32, 4_000_000, 6_291_488, 6_291_520, 7_340_096, 10_485_824, BATCH_BYTES - 1])
-def test_one_changed_byte_anywhere_is_noticed(made: Made, at: int) -> None:
+def test_one_changed_byte_anywhere_is_noticed(made: OwnBatch, at: int) -> None:
     """In the header, the pads, the seed, each part of the answers."""
     changed = bytearray(made.content)
     changed[at] ^= 1
@@ -87,7 +87,7 @@ def test_one_changed_byte_anywhere_is_noticed(made: Made, at: int) -> None:
         check(KEY, OWN, bytes(changed))
 
 
-def test_a_batch_of_another_length_is_refused(made: Made) -> None:
+def test_a_batch_of_another_length_is_refused(made: OwnBatch) -> None:
     for content in (b"", made.content[:-1], made.content + b"\0"):
         with pytest.raises(CiphertextInvalid):
             check(KEY, OWN, content)
@@ -213,7 +213,7 @@ def test_the_figures_are_those_that_the_argument_needs() -> None:
     assert root_hermite < 1.0021
 
 
-def test_an_epochs_encoding_says_whether_it_has_pads(made: Made) -> None:
+def test_an_epochs_encoding_says_whether_it_has_pads(made: OwnBatch) -> None:
     """Others are the same text as ever, so that epochs of earlier versions keep their digests."""
     plain = default_encoding()
     padded = msgspec.structs.replace(plain, telemetry="pads")

@@ -73,7 +73,7 @@ async def watching(
     watch = StandstillWatch(
         directory=directory, blocks=blocks, projection=world.projection, mesh=world.mesh, clock=clock, on_change=changed
     )
-    chain.heed(watch.standstill)
+    chain.set_standstill_source(watch.standstill)
     task = asyncio.create_task(watch.run())
     try:
         yield chain, watch
