@@ -124,7 +124,7 @@ class GitSourceController:
         outcome = await self._syncer.sync(source)
         if outcome.retry_soon:
             return backoff.failed()
-        backoff.worked()
+        backoff.reset()
         return outcome.again_s or jittered(_interval_s(source), SPREAD, self._random)
 
 

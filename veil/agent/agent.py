@@ -40,7 +40,7 @@ from veil.agent.status import runtime_unavailable
 from veil.agent.troubles import Troubles
 from veil.agent.volumes.directories import Volumes
 from veil.agent.warnings import InstanceWarnings
-from veil.concurrency.loops import kept_up, on_beat
+from veil.concurrency.loops import on_beat, restart_on_error
 from veil.concurrency.task_set import cancel_and_wait
 from veil.concurrency.work_queue import WorkQueue
 from veil.errors import DeadlineExceeded, RuntimeUnavailable, VeilError
@@ -188,7 +188,9 @@ class Agent:
         jobs = {"events": self._hear, "logs": self._tend_logs, "images": self._image_gc.run, "disk": self._evictions.run}
         if self._networks is not None:
             jobs["networks"] = self._networks.tend
-        self._tasks = [loop.create_task(kept_up(f"agent {name}", job), name=f"agent {name}") for name, job in jobs.items()]
+        self._tasks = [
+            loop.create_task(restart_on_error(f"agent {name}", job), name=f"agent {name}") for name, job in jobs.items()
+        ]
 
     async def close(self) -> None:
         """Stops the agent's tasks. Containers keep running."""

@@ -69,7 +69,7 @@ class Mirror:
                 since = await self._list()
                 while True:
                     since = await self._watch(since)
-                    backoff.worked()
+                    backoff.reset()
             except Conflict:
                 log.debug("the watch of %s is too old", self._resource.plural)
             except VeilError as error:

@@ -12,7 +12,7 @@ from typing import Self
 TICK_S = 1.0
 
 
-async def rest(own_s: float) -> None:
+async def sleep_excluding_stalls(own_s: float) -> None:
     """Sleeps as :func:`asyncio.sleep` does, but does not count the time in which this process was stalled."""
     while own_s > 0:
         await asyncio.sleep(min(TICK_S, own_s))

@@ -1,10 +1,10 @@
-"""Retries failed work after a pause that grows: :class:`Backoff` says how long, and :func:`kept_up` restarts a task.
+"""Retries failed work after a pause that grows: :class:`Backoff` says how long, and :func:`restart_on_error` restarts a task.
 
-:func:`kept_up` is for work that runs without end, such as reading a stream. Work that looks at a state, does what is missing and
+:func:`restart_on_error` is for work that runs without end, such as reading a stream. Work that looks at a state, does what is missing and
 returns belongs in a :class:`veil.concurrency.work_queue.WorkQueue`. One operation is retried by :mod:`veil.concurrency.retries`.
 
 A task that ends by an unforeseen error leaves a node that looks alive and does not do its work. A task that restarts at once
-fills the disk with tracebacks. Both :func:`kept_up` and the work queue log such an error with ``exc_info``, and the node reports
+fills the disk with tracebacks. Both :func:`restart_on_error` and the work queue log such an error with ``exc_info``, and the node reports
 it as a condition (:mod:`veil.node.conditions.faults`).
 """
 
@@ -63,7 +63,7 @@ class Backoff:
         self._spread = spread
         self._random = random or SystemRandom()
 
-    def worked(self) -> None:
+    def reset(self) -> None:
         self.failures = 0
 
     def failed(self) -> float:
@@ -72,7 +72,7 @@ class Backoff:
         return jittered(min(self._most_s, self._first_s * 2.0 ** min(self.failures - 1, 16)), self._spread, self._random)
 
 
-async def kept_up(name: str, work: Callable[[], Awaitable[None]]) -> None:
+async def restart_on_error(name: str, work: Callable[[], Awaitable[None]]) -> None:
     """Runs ``work()``, and again whenever it raises. Returns when it returns."""
     backoff, loop = Backoff(), asyncio.get_running_loop()
     while True:
@@ -81,7 +81,7 @@ async def kept_up(name: str, work: Callable[[], Awaitable[None]]) -> None:
             await work()
         except Exception as error:
             if loop.time() - began_s > RETRY_MAX_S:
-                backoff.worked()
+                backoff.reset()
             pause_s = backoff.failed()
             log.error("%s failed (%d times), and continues in %.1f s", name, backoff.failures, pause_s, exc_info=error)
             await asyncio.sleep(pause_s)

@@ -78,7 +78,7 @@ async def _watch(socket: web.WebSocketResponse, node: Upstream, name: str, path:
                         lines, _, partial_line = (partial_line + piece).rpartition(b"\n")
                         if lines:
                             await socket.send_str(f"{name}\n{lines.decode()}")
-                            backoff.worked()
+                            backoff.reset()
                     await asyncio.sleep(AGAIN_S)
                     continue
                 problem = await _refused(answer)

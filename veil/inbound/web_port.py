@@ -17,7 +17,7 @@ from aiohttp import web
 from aiohttp.typedefs import Handler
 from aiohttp.web_protocol import RequestHandler
 
-from veil.concurrency.deadlines import Deadline, rest
+from veil.concurrency.deadlines import Deadline, sleep_excluding_stalls
 from veil.concurrency.task_set import TaskSet
 from veil.mesh.admission import Admission, Rate, network_of
 
@@ -141,7 +141,7 @@ class WebPort:
                     ssl_handshake_timeout=HANDSHAKE_MAX_S,
                     ssl_shutdown_timeout=HANDSHAKE_S,
                 )
-            await rest(self._header_s)
+            await sleep_excluding_stalls(self._header_s)
         except (OSError, TimeoutError):
             connection.close()
         finally:

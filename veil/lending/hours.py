@@ -61,7 +61,7 @@ def _first_closed_s(hours: tuple[WeeklySpan, ...], start_s: int, length_s: int, 
     return next((at_s for at_s in range(start_s, start_s + length_s + 1, 60) if not is_open(hours, at_s)), None)
 
 
-def outlast(hours: Sequence[WeeklySpan], length_s: int) -> bool:
+def is_open_longer_than(hours: Sequence[WeeklySpan], length_s: int) -> bool:
     """True if the machine is ever open for longer than ``length_s`` at a stretch."""
     open_s = 0
     for minute in range(2 * 7 * DAY_MINUTES if hours else 0):

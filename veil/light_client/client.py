@@ -7,7 +7,7 @@ from pathlib import Path
 
 from msgspec import structs
 
-from veil.concurrency.loops import kept_up
+from veil.concurrency.loops import restart_on_error
 from veil.concurrency.task_set import cancel_and_wait
 from veil.light_client.endpoint import LocalEndpoint
 from veil.light_client.majority import SeatMajority
@@ -47,7 +47,7 @@ class LightClient:
             await cancel_and_wait(self._following)
             self.majority, self._following = SeatMajority(self._mesh, list(self.seats), self._endpoint.announce), None
         if self._following is None:
-            self._following = asyncio.create_task(kept_up("following the seats' chain", self.majority.follow))
+            self._following = asyncio.create_task(restart_on_error("following the seats' chain", self.majority.follow))
 
     def _adopt_present_seats(self) -> None:
         """Stores and uses the seats that the projection names, once it has reached the newest block.

@@ -91,7 +91,7 @@ class ChainService:
                 began_s = self._clock.monotonic_s()
                 log.error("restarting the chain's programs: %s", await _ended_by(self._run_geth(), VeilError, OSError))
                 if self._clock.monotonic_s() - began_s > RETRY_MAX_S:
-                    backoff.worked()
+                    backoff.reset()
                 await asyncio.sleep(backoff.failed())
 
     async def withdraw(self) -> None:

@@ -64,7 +64,7 @@ class Spans:
         self._provider.add_span_processor(BatchSpanProcessor(exporter))
         self._tracer = self._provider.get_tracer("veil", __version__)
 
-    def tell(self, ended: EndedRound) -> None:
+    def record_round(self, ended: EndedRound) -> None:
         ended_ns = time.time_ns()
         began_ns = ended_ns - round(ended.took_s * 1000) * NS_IN_MS
         root_span_id = int.from_bytes(hashlib.sha256(ended.round).digest()[:SPAN_ID_BYTES])

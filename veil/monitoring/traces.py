@@ -26,7 +26,7 @@ def begin(endpoint: str, node: str) -> None:
             hint="install Veil from its repository with the extra: pip install 'veil[traces] @ git+URL@RELEASE'",
         ) from error
     spans = Spans(exporter(endpoint), node)
-    _tell, _close = spans.tell, spans.close
+    _tell, _close = spans.record_round, spans.close
 
 
 def end() -> None:

@@ -61,8 +61,8 @@ class ChainFollower:
         self._tip = projection.tip()
         self._steady: tuple[float, float] | None = None
         """How far the blocks' timestamps are ahead of the monotonic clock when they come, and since when that is so."""
-        self.judge_live: Callable[[], bool] = lambda: False
-        self.judge_away: Callable[[], str] = str
+        self.is_chain_live: Callable[[], bool] = lambda: False
+        self.last_read_failure: Callable[[], str] = str
         """Says why the last look at the chain failed, long before that is a :attr:`problem`; empty if it did not."""
         self.caught_up = False
         """True once the projection has reached the chain's head. Until then, an object that it lacks may only be unread."""
@@ -75,7 +75,7 @@ class ChainFollower:
     @property
     def is_live(self) -> bool:
         """True if the projection is known to be current without a recent block. Only the members' chain can show that."""
-        return self.caught_up and self.judge_live()
+        return self.caught_up and self.is_chain_live()
 
     @property
     def problem(self) -> str:

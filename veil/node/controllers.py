@@ -102,7 +102,7 @@ class ControllersChild:
             except OSError as error:
                 why = f"cannot be started: {error.strerror}"
             if loop.time() - began_s > STABLE_S:
-                backoff.worked()
+                backoff.reset()
             pause_s = backoff.failed()
             log.warning("controllers %s; starting again in %.1f s", why, pause_s)
             await asyncio.sleep(pause_s)

@@ -12,7 +12,7 @@ from contextlib import AsyncExitStack
 from functools import partial
 
 from veil.chain.missing_blocks import MissingBlocks
-from veil.concurrency.loops import kept_up
+from veil.concurrency.loops import restart_on_error
 from veil.errors import ConfigInvalid
 from veil.identity import peer_id_text
 from veil.mesh.addresses import HOW_TO_BE_DIALLED
@@ -54,7 +54,7 @@ async def run_node(settings: NodeSettings, stop: asyncio.Event, words: Callable[
         await _listen(parts)
         await _start_work(parts, duties)
         async with asyncio.TaskGroup() as group:
-            tasks = [group.create_task(kept_up(name, work), name=name) for name, work in _tasks(parts, duties)]
+            tasks = [group.create_task(restart_on_error(name, work), name=name) for name, work in _tasks(parts, duties)]
             await stop.wait()
             for task in tasks:
                 task.cancel()
@@ -145,8 +145,8 @@ def _tasks(parts: NodeParts, duties: Duties) -> list[tuple[str, Work]]:
 async def _follow_chain(parts: NodeParts) -> None:
     await check_assumed_chain(parts.base, parts.state.follower)
     async with asyncio.TaskGroup() as group:
-        group.create_task(kept_up("read the chain", parts.state.follower.run))
-        group.create_task(kept_up("watch for a standstill", partial(_watch_standstills, parts)))
+        group.create_task(restart_on_error("read the chain", parts.state.follower.run))
+        group.create_task(restart_on_error("watch for a standstill", partial(_watch_standstills, parts)))
         await _catch_up(parts)
 
 
@@ -168,8 +168,8 @@ async def _watch_standstills(parts: NodeParts) -> None:
         light_client=state.light_client,
     )
     base.chain.set_standstill_source(watch.standstill)
-    state.follower.judge_live = watch.is_live
-    state.follower.judge_away = lambda: watch.failure
+    state.follower.is_chain_live = watch.is_live
+    state.follower.last_read_failure = lambda: watch.failure
     await watch.run()
 
 

@@ -314,7 +314,7 @@ class ChainWriter:
         marked_envelope = self._sharing.mark_deleted(before, obj, cascade, grace_s) if before is not None else None
         return None if marked_envelope is None else await self._write_steering(obj, NotedEnvelope(marked_envelope))
 
-    async def spare(self, obj: Obj) -> bool:
+    async def cancel_deletion(self, obj: Obj) -> bool:
         """Cancels a deletion that :meth:`defer` has marked, and removes the owner references.
 
         False if there is no such deletion.

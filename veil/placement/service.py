@@ -406,7 +406,7 @@ class PlacementService:
             moved, self._view_moved = self._view_moved, False
             try:
                 self._look_again(view_changed=moved)
-                backoff.worked()
+                backoff.reset()
             except Exception as error:
                 self._view_moved = True
                 pause_s = backoff.failed()

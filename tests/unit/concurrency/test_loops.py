@@ -5,7 +5,7 @@ import itertools
 
 import pytest
 
-from veil.concurrency.loops import RETRY_MAX_S, cleanup_timeout, kept_up
+from veil.concurrency.loops import RETRY_MAX_S, cleanup_timeout, restart_on_error
 
 pytestmark = pytest.mark.looptime
 
@@ -18,7 +18,7 @@ async def test_it_begins_again_with_growing_pauses_and_ends_with_its_work(caplog
         if len(began) < 12:
             raise KeyError("config")
 
-    await kept_up("a test", work)
+    await restart_on_error("a test", work)
     pauses = [later - earlier for earlier, later in itertools.pairwise(began)]
     assert 0.16 <= pauses[0] <= 0.24
     assert RETRY_MAX_S * 0.8 <= pauses[-1] <= RETRY_MAX_S * 1.2
@@ -35,12 +35,12 @@ async def test_what_worked_for_long_begins_again_soon() -> None:
         await asyncio.sleep(60)
         raise OSError("gone")
 
-    await kept_up("a test", work)
+    await restart_on_error("a test", work)
     assert began[-1] < 7 * 60.3
 
 
 async def test_it_can_be_cancelled() -> None:
-    task = asyncio.create_task(kept_up("a test", lambda: asyncio.sleep(1e6)))
+    task = asyncio.create_task(restart_on_error("a test", lambda: asyncio.sleep(1e6)))
     await asyncio.sleep(1)
     task.cancel()
     with pytest.raises(asyncio.CancelledError):

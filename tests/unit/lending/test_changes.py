@@ -7,7 +7,7 @@ import pytest
 
 from veil.errors import Conflict, InvalidInput
 from veil.lending.changes import TermsChange, changed_terms
-from veil.lending.hours import hours_text, outlast, read_hours
+from veil.lending.hours import hours_text, is_open_longer_than, read_hours
 from veil.lending.shares import LendableMachine, amounts_of, check_room, read_share, share_text
 from veil.lending.terms import WHATEVER_IS_FREE, Terms
 from veil.types import NOTHING, Figures
@@ -100,7 +100,7 @@ def test_hours_are_shown_as_they_are_read(text: str, shown: str) -> None:
 
 def test_adjoining_spans_are_one_opening() -> None:
     hours = read_hours("Sun 23:00-24:00; Mon 00:00-01:00")
-    assert (outlast(hours, 7199), outlast(hours, 7200)) == (True, False)
+    assert (is_open_longer_than(hours, 7199), is_open_longer_than(hours, 7200)) == (True, False)
 
 
 def test_a_share_grows_only_into_free_room_and_always_shrinks() -> None:

@@ -15,7 +15,7 @@ from veil.agent.plan.probes import Check, ContainerHealth, Probe, ProbeTally
 from veil.agent.plan.spec import Planned
 from veil.agent.probing.after_start import AfterStart
 from veil.agent.probing.probe_calls import ProbeCaller
-from veil.concurrency.loops import kept_up
+from veil.concurrency.loops import restart_on_error
 from veil.concurrency.slots import NamespaceSlots
 from veil.errors import VeilError
 from veil.runtime.ports import Container, ContainerState
@@ -102,7 +102,7 @@ class ContainerProber:
             run.task.cancel()
 
     async def _keep_asking(self, run: _Run) -> None:
-        await kept_up(f"probes of {run.container.id}", lambda: self._ask(run))
+        await restart_on_error(f"probes of {run.container.id}", lambda: self._ask(run))
 
     async def _ask(self, run: _Run) -> None:
         """Runs the postStart hook, then the startup probe until it has succeeded, then the other two probes.

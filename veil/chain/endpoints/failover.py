@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from veil.chain.endpoints.rpc import Call, Header, Rpc, RpcRefused
-from veil.concurrency.loops import kept_up
+from veil.concurrency.loops import restart_on_error
 from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import ChainUnavailable, ConfigInvalid, HeadMismatch
 from veil.types import Address, Clock, SystemClock
@@ -195,7 +195,7 @@ class Endpoints:
         await self.compare()
         if self._used.complaint:
             raise ChainUnavailable("no RPC endpoint can be used: " + "; ".join(self.complaints), hint=RPC_HINT)
-        self._watching = asyncio.create_task(kept_up("comparing RPC endpoints", self._watch))
+        self._watching = asyncio.create_task(restart_on_error("comparing RPC endpoints", self._watch))
 
     async def close(self) -> None:
         await cancel_and_wait(self._watching)

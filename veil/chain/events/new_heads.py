@@ -66,4 +66,4 @@ async def _listen(session: aiohttp.ClientSession, url: str, pace: PollPace, back
             while True:
                 notification = msgspec.json.decode(await socket.receive_str(), type=_Notification)
                 pace.announce(int(notification.params.result.number, 16))
-                backoff.worked()
+                backoff.reset()

@@ -8,7 +8,7 @@ from veil.agent.volumes.directories import CLAIMS
 from veil.api.sources import ApiSources
 from veil.backups.engine import BackupEngine
 from veil.mesh.ports import Handler
-from veil.node.backups.errands import Errands
+from veil.node.backups.errands import BackupOrders
 from veil.node.backups.jobs import JOBS_S, BackupJobs
 from veil.node.backups.ledger import BackupLedger
 from veil.node.backups.leftovers import BackupLeftovers
@@ -85,7 +85,7 @@ def _make_jobs(base: Foundation, state: ClusterState, work: Execution) -> Backup
 
 def _make_supervision(base: Foundation, state: ClusterState, writer: ChainWriter, jobs: BackupJobs) -> BackupSupervision:
     store, acts = state.store, partial(state.acting.acts, needs=compatibility.BACKUPS)
-    errands = Errands(
+    errands = BackupOrders(
         store,
         state.mesh,
         base.random,

@@ -42,7 +42,7 @@ A *place* is how the chain names the node that has a claim's data.
 """
 
 
-class Errands:
+class BackupOrders:
     """Sends orders to the nodes that have claims.
 
     ``here`` answers those for this node itself, and ``name_of`` says what people call a node.

@@ -21,7 +21,7 @@ from veil.manifest.claims import as_own, claims_of, is_terminating, place_of_cla
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.steering import goes_by_claims
 from veil.node.backups.choice import ClaimBackups, claims_sharing_node, copy_to_restore
-from veil.node.backups.errands import Errands
+from veil.node.backups.errands import BackupOrders
 from veil.node.backups.ledger import BackupLedger, error_text
 from veil.objects.claims.of_replicas import lacking_claims
 from veil.objects.claims.uses import instances_using, running_place
@@ -42,7 +42,7 @@ POLL_S = 0.5
 class Restores:
     """Orders restores, and carries them out."""
 
-    def __init__(self, store: ObjectStore, errands: Errands, ledger: BackupLedger, clock: Clock, random: Random) -> None:
+    def __init__(self, store: ObjectStore, errands: BackupOrders, ledger: BackupLedger, clock: Clock, random: Random) -> None:
         self._store = store
         self._errands = errands
         self._ledger = ledger

@@ -13,7 +13,7 @@ from veil.errors import Conflict, NotFound, VeilError
 from veil.manifest.backups import EVERY
 from veil.manifest.schemas import API_VERSION
 from veil.node.backups.choice import RETRY_S, ClaimBackups, is_due
-from veil.node.backups.errands import Errands
+from veil.node.backups.errands import BackupOrders
 from veil.node.backups.ledger import BackupLedger, error_text
 from veil.node.backups.restores import Restores
 from veil.objects.claims.views import held_condition
@@ -71,7 +71,7 @@ class BackupSupervision:
         store: ObjectStore,
         clock: Clock,
         context: BackupContext,
-        errands: Errands,
+        errands: BackupOrders,
         ledger: BackupLedger,
         restores: Restores,
     ) -> None:

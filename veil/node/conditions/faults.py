@@ -17,7 +17,7 @@ PACKAGE = Path(__file__).parents[2]
 class Faults(logging.Handler):
     """Remembers the last unforeseen error, as a handler for the root logger that writes nothing.
 
-    It hears of loops that ``kept_up`` restarts, and of tasks whose result nobody took: asyncio logs those itself.
+    It hears of loops that ``restart_on_error`` restarts, and of tasks whose result nobody took: asyncio logs those itself.
     """
 
     def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 
 from veil.errors import NodeUnavailable
 from veil.lending.changes import TermsChange, changed_terms
-from veil.lending.hours import hours_text, outlast
+from veil.lending.hours import hours_text, is_open_longer_than
 from veil.lending.notices import WORDS
 from veil.lending.shares import LendableMachine, amounts_of, check_room
 from veil.lending.terms import Terms
@@ -150,5 +150,5 @@ def _warnings(terms: Terms, machine: LendableMachine) -> Iterator[str]:
         yield "the share is larger than this node: lend less, or raise VEIL_CAPACITY_*"
     elif terms.share not in (None, NOTHING) and machine.size.without(terms.share).memory_bytes < OWN_MEMORY_BYTES:
         yield "less than 1Gi of memory is left for the node's own processes: lend less memory"
-    if not outlast(terms.hours, terms.notice_s):
+    if not is_open_longer_than(terms.hours, terms.notice_s):
         yield "the hours are never longer than the notice, so the node accepts no guests: shorten --notice"

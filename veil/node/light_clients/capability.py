@@ -26,7 +26,7 @@ class LightClientsCapability(Capability):
     def _stands(self) -> bool | None:
         if self._follower.standstill:
             return True
-        return None if self._follower.problem or self._follower.judge_away() else False
+        return None if self._follower.problem or self._follower.last_read_failure() else False
 
     def loops(self) -> list[Periodic]:
         return [Periodic("light client", self._client.sync, SYNC_S, woken_by_registry=True)] if self._client else []

@@ -15,7 +15,7 @@ from veil.node.moves.capability import MovesCapability
 from veil.node.overview.capability import OverviewCapability
 from veil.node.owners.capability import OwnersCapability
 from veil.node.parts.capability import Capability, CoreParts, refuse_repeats
-from veil.node.parts.circles import Circles
+from veil.node.parts.circles import LaterParts
 from veil.node.parts.cluster_state import make_cluster_state
 from veil.node.parts.conditions import Health, make_health
 from veil.node.parts.execution import make_execution
@@ -71,7 +71,7 @@ class NodeParts(CoreParts):
 
 def make_parts(base: Foundation, words: Callable[[], Obj] = dict) -> NodeParts:
     """Makes the parts and starts none. The chain's client must have been started. Raises ConfigInvalid."""
-    circles = Circles()
+    circles = LaterParts()
     state = make_cluster_state(base, circles)
     keys = make_key_epochs(base, state, circles)
     circles.epochs = keys.epochs

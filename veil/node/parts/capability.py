@@ -19,7 +19,7 @@ from veil.api.sources import ApiSources
 from veil.mesh.ports import Handler
 from veil.node.conditions.health import Condition
 from veil.node.loop import Periodic
-from veil.node.parts.circles import Circles
+from veil.node.parts.circles import LaterParts
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.execution import Execution
 from veil.node.parts.foundation import Foundation
@@ -33,7 +33,7 @@ from veil.node.parts.upkeep import Upkeep
 class CoreParts:
     """Holds the parts from which capabilities are made, in the order in which they are made themselves."""
 
-    circles: Circles
+    circles: LaterParts
     base: Foundation
     state: ClusterState
     keys: KeyEpochs

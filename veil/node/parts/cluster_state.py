@@ -16,7 +16,7 @@ from veil.node.events.chain import ChainEvents
 from veil.node.guests import Guests
 from veil.node.instances.reports import InstanceReports
 from veil.node.membership import is_dev_chain
-from veil.node.parts.circles import Circles, Duty
+from veil.node.parts.circles import Duty, LaterParts
 from veil.node.parts.foundation import Foundation
 from veil.node.parts.viewpoint import Viewpoint
 from veil.node.view import NodeView
@@ -53,7 +53,7 @@ class ClusterState:
     reader: ChainReader
 
 
-def make_cluster_state(base: Foundation, circles: Circles) -> ClusterState:
+def make_cluster_state(base: Foundation, circles: LaterParts) -> ClusterState:
     """Opens the stores. The chain's client must have been started, because only the chain knows the cluster's id."""
     settings, directory, chain = base.settings, base.settings.directory, base.chain
     announced = [parse_place(address).host for address in base.announce]

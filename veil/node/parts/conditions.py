@@ -112,7 +112,7 @@ def make_health(
         absence=NodeAbsence(
             base.clock,
             has_standby=lambda: upkeep.channel.is_standby,
-            trouble=lambda: disk.problem or state.follower.problem or state.follower.judge_away(),
+            trouble=lambda: disk.problem or state.follower.problem or state.follower.last_read_failure(),
             returned=upkeep.channel.note_return,
         ),
         conditions=conditions,

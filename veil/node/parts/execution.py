@@ -11,7 +11,7 @@ from veil.node.draining import Draining
 from veil.node.free_room.exposure import Exposure, other_organisations
 from veil.node.free_room.secret_reserve import SecretReserve, load_reserve
 from veil.node.instances.updated_objects import UpdatedObjects
-from veil.node.parts.circles import Circles
+from veil.node.parts.circles import LaterParts
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.foundation import Foundation
 from veil.node.parts.hosting import Hosting
@@ -43,7 +43,7 @@ class Execution:
     updated_objects: UpdatedObjects
 
 
-def make_execution(base: Foundation, state: ClusterState, keys: KeyEpochs, circles: Circles) -> Execution:
+def make_execution(base: Foundation, state: ClusterState, keys: KeyEpochs, circles: LaterParts) -> Execution:
     """Makes the parts from the operator's settings."""
     transcripts = Transcripts(
         base.settings.directory / "transcripts", base.clock, retention_s=lambda: state.view.policy().transcript_retention_s
@@ -63,7 +63,7 @@ def make_execution(base: Foundation, state: ClusterState, keys: KeyEpochs, circl
         status=state.viewpoint.status,
         clock=base.clock,
         steering=state.viewpoint.steering,
-        astray=state.viewpoint.is_astray,
+        astray=state.viewpoint.has_data_elsewhere,
         given_up=hosting.given_up,
         withdraw=lambda: ask_to_withdraw(base.settings.directory, base.clock.now_s()),
         validates=partial(may_validate, base.settings.directory),
@@ -87,7 +87,7 @@ def _signed_images(base: Foundation, state: ClusterState) -> SignedImages:
     return SignedImages(state.projection, state.mesh, base.clock, verifier, own=tuple(map(read_signer, settings.image_signers)))
 
 
-def _hosting(base: Foundation, state: ClusterState, images: AllowedImages, circles: Circles) -> Hosting:
+def _hosting(base: Foundation, state: ClusterState, images: AllowedImages, circles: LaterParts) -> Hosting:
     if isinstance(base.runtime, KubernetesNamespace):
         from veil.node.parts.pod_hosting import PodHosting  # its 50 modules would weigh on every machine's node
 

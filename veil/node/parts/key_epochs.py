@@ -13,7 +13,7 @@ from veil.node.epochs.loading import EpochLoader
 from veil.node.epochs.retired import RetiredEpochs
 from veil.node.epochs.share_ownership import ShareClaims
 from veil.node.epochs.spent_keys import SpentSealingKeys
-from veil.node.parts.circles import Circles, Duty
+from veil.node.parts.circles import Duty, LaterParts
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.foundation import Foundation
 
@@ -30,7 +30,7 @@ class KeyEpochs:
     budget: DecryptionBudget
 
 
-def make_key_epochs(base: Foundation, state: ClusterState, circles: Circles) -> KeyEpochs:
+def make_key_epochs(base: Foundation, state: ClusterState, circles: LaterParts) -> KeyEpochs:
     """Makes the parts; no epoch is loaded until its loop runs."""
     settings, journal, projection = base.settings, base.journal, state.projection
     claims = ShareClaims(base.identity, projection, journal.id, lambda: state.follower.caught_up)

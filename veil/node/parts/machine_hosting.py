@@ -35,7 +35,7 @@ from veil.node.image_grants import ImagesGiven
 from veil.node.instances.slots import SlotNode, Slots
 from veil.node.loop import Periodic
 from veil.node.offers import offers_of
-from veil.node.parts.circles import Circles
+from veil.node.parts.circles import LaterParts
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.foundation import Foundation
 from veil.node.runtimes import (
@@ -65,7 +65,7 @@ log = logging.getLogger(__name__)
 SHARE_PERIOD_S = 1.0
 
 
-def _slot_node(base: Foundation, state: ClusterState, circles: Circles, is_off_duty: Callable[[], bool]) -> SlotNode:
+def _slot_node(base: Foundation, state: ClusterState, circles: LaterParts, is_off_duty: Callable[[], bool]) -> SlotNode:
     access = state.view.access
 
     def leaf(key: ReplicaKey) -> bytes:
@@ -88,7 +88,9 @@ def _slot_node(base: Foundation, state: ClusterState, circles: Circles, is_off_d
 class MachineHosting:
     """Implements :class:`veil.node.parts.hosting.Hosting` with a container runtime, as the operator's settings allow."""
 
-    def __init__(self, base: Foundation, runtime: Runtime, state: ClusterState, images: AllowedImages, circles: Circles) -> None:
+    def __init__(
+        self, base: Foundation, runtime: Runtime, state: ClusterState, images: AllowedImages, circles: LaterParts
+    ) -> None:
         settings, directory = base.settings, base.settings.directory
         self._base, self._runtime = base, runtime
         self._pressures = pressure.Pressures(runtime, base.clock)

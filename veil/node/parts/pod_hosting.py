@@ -5,12 +5,12 @@ from veil.agent.machine.image_pulls import ImagePolicy
 from veil.agent.plan.builds import Builds
 from veil.agent.volumes.data_directories import KeptData
 from veil.client.mirror import Mirror
-from veil.concurrency.loops import kept_up
+from veil.concurrency.loops import restart_on_error
 from veil.concurrency.task_set import TaskSet
 from veil.node.conditions.health import Condition, ConditionVerdict
 from veil.node.loop import Periodic
 from veil.node.offers import offers_of
-from veil.node.parts.circles import Circles
+from veil.node.parts.circles import LaterParts
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.foundation import Foundation
 from veil.node.runtimes import registries_of
@@ -43,7 +43,7 @@ class PodHosting:
     slots = None
 
     def __init__(
-        self, base: Foundation, namespace: KubernetesNamespace, state: ClusterState, images: ImagePolicy, circles: Circles
+        self, base: Foundation, namespace: KubernetesNamespace, state: ClusterState, images: ImagePolicy, circles: LaterParts
     ) -> None:
         settings, clock, cluster = base.settings, base.clock, base.settings.kubernetes
         self._settings, self._state = settings, state
@@ -126,7 +126,7 @@ class PodHosting:
     async def start(self) -> None:
         work = {"pods": self._pods.run, "quotas": self._quotas.run, "networks": self._networks.run, "trial": self._trial.run}
         for name, run in work.items():
-            self._tasks.start(kept_up(f"cluster's {name}", run))
+            self._tasks.start(restart_on_error(f"cluster's {name}", run))
         await self.agent.start()
 
     async def close(self) -> None:

@@ -8,7 +8,7 @@ from veil.agent.machine.disk_scans import DiskScans
 from veil.client.kinds import GROUP
 from veil.identity import peer_id_text
 from veil.node.instances.present_replicas import PresentReplicas
-from veil.node.parts.circles import Circles, Duty
+from veil.node.parts.circles import Duty, LaterParts
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.execution import Execution
 from veil.node.parts.foundation import Foundation
@@ -42,7 +42,7 @@ class PeerProtocols:
     posts: MeshPosts
 
 
-def make_protocols(base: Foundation, state: ClusterState, work: Execution, circles: Circles) -> PeerProtocols:
+def make_protocols(base: Foundation, state: ClusterState, work: Execution, circles: LaterParts) -> PeerProtocols:
     """Makes the parts; each registers its protocol with the mesh."""
     identity, mesh, access, placement, agent = base.identity, state.mesh, state.view.access, work.placement, work.hosting.agent
     note, present = partial(_note_session, state), PresentReplicas(agent, work.hosting.meter, placement.is_outlived)

@@ -15,7 +15,7 @@ from veil.node.child_logs import CONTROLLERS_LOG
 from veil.node.controllers import ControllersChild, has_work_for_controllers
 from veil.node.epochs.facts import sealing_keys
 from veil.node.membership import Introduction, Membership, MeshAddresses
-from veil.node.parts.circles import Circles
+from veil.node.parts.circles import LaterParts
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.execution import Execution
 from veil.node.parts.foundation import Foundation
@@ -54,7 +54,7 @@ class Upkeep:
     membership: Membership
 
 
-def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execution, circles: Circles) -> Upkeep:
+def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execution, circles: LaterParts) -> Upkeep:
     """Makes the parts. Raises ConfigInvalid if the node has too many labels."""
     settings, directory = base.settings, base.settings.directory
     mesh, projection, store, acting = state.mesh, state.projection, state.store, state.acting
@@ -161,7 +161,7 @@ def _writer(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execut
     )
 
 
-def _membership(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execution, circles: Circles) -> Membership:
+def _membership(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execution, circles: LaterParts) -> Membership:
     def applied_policy_digest() -> bytes:
         """Returns the digest of the policy that this node applies; empty while it does not have all of it."""
         root = work.allowed_images.root

@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 
 from veil.identity import peer_id_text
-from veil.node.parts.circles import Circles
+from veil.node.parts.circles import LaterParts
 from veil.node.view import NodeView
 from veil.placement.rules.eligibility import find_workload
 from veil.store.projection import Projection
@@ -19,7 +19,7 @@ class Viewpoint:
     peer: PeerId
     projection: Projection
     view: NodeView
-    circles: Circles
+    circles: LaterParts
 
     def name(self) -> str:
         """Returns this node's name in the registry, which has a suffix if another node registered that name first."""
@@ -68,7 +68,7 @@ class Viewpoint:
         on_chain = find_workload(self.view, workload)
         return on_chain.envelope.steering if on_chain is not None else Steering()
 
-    def is_astray(self, replica: ReplicaKey) -> bool:
+    def has_data_elsewhere(self, replica: ReplicaKey) -> bool:
         """True if the replica's data is on another node."""
         on_chain = find_workload(self.view, replica.object_id)
         return on_chain is not None and on_chain.envelope.steering.is_elsewhere(replica.replica, self.peer)

@@ -70,7 +70,7 @@ class OwnDealer:
 
     def hurry(self) -> None:
         """Ends the pause after an interruption."""
-        self._backoff.worked()
+        self._backoff.reset()
         self._resume_at_s = 0.0
 
     def _start(self, begun: BegunRenewal) -> None:

@@ -46,7 +46,7 @@ class Undeleting:
         if live is not None and is_terminating(live):
             if not live["spec"]:  # this node could finish the deletion, but could not create the claim again
                 raise Forbidden(f"this node cannot read the claim {name}", hint="ask one of the namespace's home nodes")
-            if await self._writer.spare(live):
+            if await self._writer.cancel_deletion(live):
                 return self._store.get(KIND, namespace, name)
             await self._writer.release(live)
             self._store.delete(KIND, namespace, name)

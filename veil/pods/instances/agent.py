@@ -17,7 +17,7 @@ from veil.agent.restarts import RestartRequests
 from veil.agent.status import runtime_unavailable
 from veil.agent.volumes.data_directories import KeptData
 from veil.agent.volumes.directories import VolumeKind
-from veil.concurrency.loops import kept_up
+from veil.concurrency.loops import restart_on_error
 from veil.concurrency.task_set import cancel_and_wait
 from veil.concurrency.work_queue import RetryPauses, WorkQueue
 from veil.errors import NotFound, RuntimeUnavailable
@@ -104,7 +104,9 @@ class PodAgent:
         await asyncio.to_thread(self._records.adopt)
         self._queue.start()
         self._queue.add(None)
-        self._tasks = [asyncio.create_task(kept_up("pod agent's mirror", mirror.run)) for mirror in self._workloads.mirrors]
+        self._tasks = [
+            asyncio.create_task(restart_on_error("pod agent's mirror", mirror.run)) for mirror in self._workloads.mirrors
+        ]
 
     async def close(self) -> None:
         """Stops the agent's tasks. Pods keep running."""

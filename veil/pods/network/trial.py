@@ -123,7 +123,7 @@ class PolicyTrial:
                 self.verdict = verdict
                 self._on_change()
             if verdict.well:
-                backoff.worked()
+                backoff.reset()
             await asyncio.sleep(PASSED_S if verdict.well else backoff.failed())
 
     async def try_once(self) -> TrialVerdict:

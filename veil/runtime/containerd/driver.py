@@ -24,7 +24,7 @@ from typing import Any
 import psutil
 from tenacity import AsyncRetrying, retry_if_exception_type, stop_after_delay, wait_random
 
-from veil.concurrency.loops import kept_up
+from veil.concurrency.loops import restart_on_error
 from veil.concurrency.retries import retrying
 from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import AlreadyExists, Conflict, ContainerFailed, ImageUnavailable, NotFound, RuntimeUnavailable, VeilError
@@ -194,7 +194,7 @@ class ContainerdRuntime:
             self._user_namespaces = await self._try_user_namespaces()
         if self._views is not None:
             await asyncio.to_thread(self._views.open)
-            self._renewing = asyncio.create_task(kept_up("updating the containers' /proc files", self._views.keep_up))
+            self._renewing = asyncio.create_task(restart_on_error("updating the containers' /proc files", self._views.keep_up))
 
     @property
     def has_user_namespaces(self) -> bool:

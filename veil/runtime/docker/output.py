@@ -13,7 +13,7 @@ from pathlib import Path
 
 import aiohttp
 
-from veil.concurrency.loops import kept_up
+from veil.concurrency.loops import restart_on_error
 from veil.concurrency.retries import retrying
 from veil.concurrency.task_set import cancel_and_wait
 from veil.errors import NotFound, RuntimeUnavailable
@@ -41,7 +41,7 @@ class OutputCopies:
         """Copies the output of the container ``name`` until it ends. One copy runs for each id."""
         if (running := self._copies.get(id)) is None or running.done():
             task = asyncio.get_running_loop().create_task(
-                kept_up(f"output of {id}", lambda: self._copy(id, name, stdout, stderr)), name=f"output of {id}"
+                restart_on_error(f"output of {id}", lambda: self._copy(id, name, stdout, stderr)), name=f"output of {id}"
             )
             self._copies[id] = task
 

@@ -14,7 +14,7 @@ import msgspec
 from veil.client.kinds import CORE_NODES, CORE_SECRETS, CORE_SERVICES, KUBERNETES_POLICIES, PODS, Resource
 from veil.client.kubeconfig import KubeConfig
 from veil.client.mirror import Mirror
-from veil.concurrency.loops import kept_up
+from veil.concurrency.loops import restart_on_error
 from veil.errors import AlreadyExists, Forbidden, InvalidInput, NotFound, Refused
 from veil.types import Obj
 from veil.uplink.frames import TCP, UDP, FlowTarget
@@ -64,7 +64,9 @@ class _Namespace:
 
     def __init__(self, scope: WatchScope) -> None:
         self.pods, self.services = Mirror(scope, PODS), Mirror(scope, CORE_SERVICES)
-        self.tasks = [asyncio.create_task(kept_up("a namespace's mirror", mirror.run)) for mirror in (self.pods, self.services)]
+        self.tasks = [
+            asyncio.create_task(restart_on_error("a namespace's mirror", mirror.run)) for mirror in (self.pods, self.services)
+        ]
 
     @cached_property
     def reached(self) -> tuple[list[str], list[str]]:

@@ -18,7 +18,7 @@ from veil.manifest.schemas import API_VERSION
 from veil.manifest.steering import places_of, restoring_of, steered_status
 from veil.mesh.ports import Member, PeerState
 from veil.node.backups.choice import FIRST_COPY_AFTER_S
-from veil.node.backups.errands import Errands
+from veil.node.backups.errands import BackupOrders
 from veil.node.backups.jobs import BackupJobs
 from veil.node.backups.ledger import BackupLedger
 from veil.node.backups.leftovers import BackupLeftovers
@@ -87,7 +87,7 @@ class BackupHome:
     def restart(self) -> None:
         """Makes the supervision anew: it knows only what is on the chain."""
         store, clock, random = self.store, self.clock, SeededRandom()
-        errands = Errands(
+        errands = BackupOrders(
             store,
             cast(Any, self),
             random,
