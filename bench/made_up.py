@@ -311,7 +311,7 @@ async def made_up_cluster(directory: Path, nodes: int) -> AsyncIterator[MadeUpCl
         parts.work.placement.local.cut_off = lambda: False
         parts.state.follower.caught_up = True
         work = duties.Duties(parts)
-        parts.circles.loops = work.loops()
+        parts.later_parts.loops = work.loops()
         cluster = MadeUpCluster(parts, mesh, nodes)
         cluster.found()
         await mesh.start()

@@ -26,7 +26,7 @@ from veil.node.instances.reports import SHOWS_S
 from veil.node.loop import LevelLoop, Periodic, Work
 from veil.node.parts.assembly import NodeParts
 from veil.node.parts.capability import refuse_repeats
-from veil.node.parts.circles import Duty
+from veil.node.parts.later_parts import Duty
 from veil.node.peers.containers import REPORTS_REST_S
 from veil.node.peers.down_marks import CHECK_S as MARKS_S
 from veil.node.peers.services import PERIOD_S as DIRECTORY_S
@@ -164,7 +164,7 @@ class Duties:
             await allowed.sync()
         finally:
             if allowed.root != before:
-                self._parts.circles.wake(Duty.MEMBERSHIP)
+                self._parts.later_parts.wake(Duty.MEMBERSHIP)
 
     async def _sync_epochs(self) -> None:
         """Loads key epochs. A new epoch needs the workloads' demands, and a retired one ends the rounds that began in it."""
@@ -177,7 +177,7 @@ class Duties:
         finally:
             if before != (after := (epochs.next_parts, epochs.last_parts)):
                 self._parts.work.placement.set_epoch(epochs.parts, after[1])
-                self._parts.circles.wake(Duty.DEMANDS)
+                self._parts.later_parts.wake(Duty.DEMANDS)
 
     async def _sync_agent(self) -> None:
         base, state, placement = self._parts.base, self._parts.state, self._parts.work.placement
@@ -218,7 +218,7 @@ class Duties:
         await traffic.calling.sync()
         await traffic.service_directory.sync()
         if traffic.service_directory.waits:
-            asyncio.get_running_loop().call_later(SOON_S, self._parts.circles.wake, Duty.SERVICES)
+            asyncio.get_running_loop().call_later(SOON_S, self._parts.later_parts.wake, Duty.SERVICES)
 
     async def _sync_claims(self) -> None:
         await self._parts.upkeep.claim_endings.sync()
@@ -245,7 +245,7 @@ class Duties:
     async def _check_shown(self) -> None:
         self._parts.state.reports.check_permissions()
         if self._parts.state.reports.check_shown():
-            self._parts.circles.wake(Duty.STATUS)
+            self._parts.later_parts.wake(Duty.STATUS)
 
     async def _sync_status(self) -> None:
         self._parts.state.reports.refresh_workloads()

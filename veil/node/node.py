@@ -22,8 +22,8 @@ from veil.node.controllers import visible_to_controllers
 from veil.node.duties import Duties
 from veil.node.loop import Work
 from veil.node.parts.assembly import NodeParts, close_parts, make_parts
-from veil.node.parts.circles import Duty
 from veil.node.parts.foundation import Foundation, make_foundation
+from veil.node.parts.later_parts import Duty
 from veil.node.startup import check_assumed_chain, start_chain, until_available
 from veil.node.waking import WOKEN_BY_BINDINGS, wake_on_changes, woken_by_mesh
 from veil.settings.node import NodeSettings
@@ -49,7 +49,7 @@ async def run_node(settings: NodeSettings, stop: asyncio.Event, words: Callable[
         duties = Duties(parts)
         for handler in logging.getLogger().handlers:
             handler.addFilter(duties.figures)
-        parts.circles.loops = duties.loops()
+        parts.later_parts.loops = duties.loops()
         await _join_mesh(parts)
         await _listen(parts)
         await _start_work(parts, duties)
@@ -116,7 +116,7 @@ async def _listen_tls(parts: NodeParts, context: ssl.SSLContext) -> int:
 
 async def _start_work(parts: NodeParts, duties: Duties) -> None:
     """Subscribes to changes, then starts placement and the agent. A node outside its hours makes no offer at any time."""
-    placement, channel, wake = parts.work.placement, parts.upkeep.channel, parts.circles.wake
+    placement, channel, wake = parts.work.placement, parts.upkeep.channel, parts.later_parts.wake
 
     def on_coordination_change() -> None:
         parts.listeners.api.reset_watches()
@@ -135,7 +135,7 @@ async def _start_work(parts: NodeParts, duties: Duties) -> None:
 def _tasks(parts: NodeParts, duties: Duties) -> list[tuple[str, Work]]:
     """Returns everything that runs for as long as the node does, by name."""
     return [
-        *((loop.name, loop.run) for loop in parts.circles.loops.values()),
+        *((loop.name, loop.run) for loop in parts.later_parts.loops.values()),
         ("follow the chain", partial(_follow_chain, parts)),
         ("controllers", parts.upkeep.controllers.run),
         ("mesh changes", partial(_follow_mesh, parts, woken_by_mesh(duties.table))),
@@ -155,7 +155,7 @@ async def _watch_standstills(parts: NodeParts) -> None:
 
     def on_change() -> None:
         parts.upkeep.channel.follow_policy()
-        parts.circles.wake(*parts.circles.loops)
+        parts.later_parts.wake(*parts.later_parts.loops)
         parts.listeners.api.reset_watches()
 
     watch = StandstillWatch(
@@ -176,7 +176,7 @@ async def _watch_standstills(parts: NodeParts) -> None:
 async def _catch_up(parts: NodeParts) -> None:
     await parts.state.follower.catch_up(parts.upkeep.channel.catch_up)
     parts.upkeep.channel.follow_policy()
-    for name, loop in parts.circles.loops.items():
+    for name, loop in parts.later_parts.loops.items():
         if name not in UNHURRIED:
             loop.poke()
 
@@ -184,4 +184,4 @@ async def _catch_up(parts: NodeParts) -> None:
 async def _follow_mesh(parts: NodeParts, woken: list[str]) -> None:
     async for member in parts.state.mesh.changes():
         log.info("%s is %s", peer_id_text(member.peer)[-8:], member.state.value)
-        parts.circles.wake(*woken)
+        parts.later_parts.wake(*woken)

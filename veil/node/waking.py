@@ -12,7 +12,7 @@ from veil.manifest.kubernetes.task_pools import is_task
 from veil.manifest.steering import has_data
 from veil.node.instances.reports import InstanceReports
 from veil.node.loop import Periodic
-from veil.node.parts.circles import Duty
+from veil.node.parts.later_parts import Duty
 from veil.store.objects import ObjectStore, WatchEvent
 from veil.store.projection import Projection
 from veil.types import Obj

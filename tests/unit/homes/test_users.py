@@ -15,7 +15,7 @@ from veil.mesh.ports import PeerState
 from veil.node.backups.capability import BackupCapability
 from veil.node.duties import Duties
 from veil.node.gitops.capability import GitOpsCapability
-from veil.node.parts.circles import Duty
+from veil.node.parts.later_parts import Duty
 from veil.node.scaling.capability import AutoscalingCapability
 from veil.node.sites.capability import SitesCapability
 from veil.node.waking import woken_by_mesh

@@ -22,7 +22,7 @@ from veil.node.instances.replicas import desired_instances
 from veil.node.loop import Periodic
 from veil.node.parts import assembly
 from veil.node.parts.capability import Capability
-from veil.node.parts.circles import Duty
+from veil.node.parts.later_parts import Duty
 from veil.node.sites.capability import SitesCapability
 from veil.types import PeerId
 
@@ -81,7 +81,7 @@ async def node_with(directory: Path, *capabilities: Capability) -> AsyncIterator
 async def running(whole: Whole, prefix: str) -> AsyncIterator[None]:
     """Starts the node's work as the node does. Of its loops, only those run whose names begin with ``prefix``."""
     parts, duties = whole.node, Duties(whole.node)
-    parts.circles.loops = duties.loops()
+    parts.later_parts.loops = duties.loops()
     with patch.object(parts.work.placement, "start", AsyncMock()), patch.object(parts.work.hosting, "start", AsyncMock()):
         await node._start_work(parts, duties)
     chosen = [work for name, work in node._tasks(parts, duties) if name.startswith(prefix) or name == "mesh changes"]
@@ -183,7 +183,7 @@ async def test_a_change_of_the_sites_wakes_the_services_and_shows_in_the_conditi
     with patch.object(sites._directory, "sync", AsyncMock(side_effect=lambda: setattr(carrier, "sites", ("shop",)))):
         await loop.work()
         await loop.work()
-    core.circles.wake.assert_called_once_with(Duty.SERVICES)
+    core.later_parts.wake.assert_called_once_with(Duty.SERVICES)
     assert await verdict("SitesReady", health) == (False, "SitePortTaken", "port 80")
 
 

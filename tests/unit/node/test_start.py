@@ -14,7 +14,7 @@ from tests.unit.access.whole_node import whole_node
 from veil.errors import ChainUnavailable, ConfigInvalid, MeshUnavailable
 from veil.node import duties, node
 from veil.node.duties import Duties
-from veil.node.parts.circles import Duty
+from veil.node.parts.later_parts import Duty
 from veil.wire.needs import ContainerResources
 
 

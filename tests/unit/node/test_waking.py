@@ -6,7 +6,7 @@ import pytest
 
 from tests.doubles.api import a_workload, an_instance
 from tests.unit.node.world import World
-from veil.node.parts.circles import Duty
+from veil.node.parts.later_parts import Duty
 from veil.node.waking import WOKEN_BY_REGISTRY, wake_on_changes
 from veil.types import Digest, Obj
 

@@ -19,7 +19,7 @@ from veil.manifest.kubernetes.volume_claims import KIND
 PAUSES = (
     "cli.objects.claims.backup.POLL_S",
     "cli.objects.claims.restore.POLL_S",
-    "node.backups.errands.POLL_S",
+    "node.backups.orders.POLL_S",
     "node.backups.restores.POLL_S",
 )
 SKIPPED = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings"}}

@@ -8,11 +8,11 @@ from veil.agent.volumes.directories import CLAIMS
 from veil.api.sources import ApiSources
 from veil.backups.engine import BackupEngine
 from veil.mesh.ports import Handler
-from veil.node.backups.errands import BackupOrders
 from veil.node.backups.jobs import JOBS_S, BackupJobs
 from veil.node.backups.ledger import BackupLedger
 from veil.node.backups.leftovers import BackupLeftovers
 from veil.node.backups.local_claims import LocalClaims
+from veil.node.backups.orders import BackupOrders
 from veil.node.backups.renewal import RENEWAL_S, renew_rules
 from veil.node.backups.restores import Restores
 from veil.node.backups.supervision import BACKUPS_S, BackupContext, BackupSupervision
@@ -85,7 +85,7 @@ def _make_jobs(base: Foundation, state: ClusterState, work: Execution) -> Backup
 
 def _make_supervision(base: Foundation, state: ClusterState, writer: ChainWriter, jobs: BackupJobs) -> BackupSupervision:
     store, acts = state.store, partial(state.acting.acts, needs=compatibility.BACKUPS)
-    errands = BackupOrders(
+    orders = BackupOrders(
         store,
         state.mesh,
         base.random,
@@ -103,8 +103,8 @@ def _make_supervision(base: Foundation, state: ClusterState, writer: ChainWriter
         least_version=lambda: least_version_in(state.projection.policy()),
         tidy=leftovers.sync,
     )
-    restores = Restores(store, errands, ledger, base.clock, base.random)
-    return BackupSupervision(store, base.clock, context, errands, ledger, restores)
+    restores = Restores(store, orders, ledger, base.clock, base.random)
+    return BackupSupervision(store, base.clock, context, orders, ledger, restores)
 
 
 def _holder_at(state: ClusterState, place: str, namespace: str, name: str) -> DataHolder | None:

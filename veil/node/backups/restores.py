@@ -21,8 +21,8 @@ from veil.manifest.claims import as_own, claims_of, is_terminating, place_of_cla
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.steering import goes_by_claims
 from veil.node.backups.choice import ClaimBackups, claims_sharing_node, copy_to_restore
-from veil.node.backups.errands import BackupOrders
 from veil.node.backups.ledger import BackupLedger, error_text
+from veil.node.backups.orders import BackupOrders
 from veil.objects.claims.of_replicas import lacking_claims
 from veil.objects.claims.uses import instances_using, running_place
 from veil.store.backups.records import BackedClaim, BackupState, RestoreOrder, backed_claim, backed_claims, state_of
@@ -42,9 +42,9 @@ POLL_S = 0.5
 class Restores:
     """Orders restores, and carries them out."""
 
-    def __init__(self, store: ObjectStore, errands: BackupOrders, ledger: BackupLedger, clock: Clock, random: Random) -> None:
+    def __init__(self, store: ObjectStore, orders: BackupOrders, ledger: BackupLedger, clock: Clock, random: Random) -> None:
         self._store = store
-        self._errands = errands
+        self._orders = orders
         self._ledger = ledger
         self._clock = clock
         self._random = random
@@ -55,10 +55,10 @@ class Restores:
         """Records the order. Raises NotFound, Conflict, InvalidInput, RestoreNeedsConfirmation, and changes nothing then."""
         if is_terminating(claim.stored):
             raise Conflict(f"{claim.name} is deleted", hint=f"take that back first: `veil undelete pvc/{claim.name}`")
-        moves = not self._errands.has_node(claim)
-        if self._errands.is_excluded(claim) and not confirmed:
+        moves = not self._orders.has_node(claim)
+        if self._orders.is_excluded(claim) and not confirmed:
             raise RestoreNeedsConfirmation(
-                f"{self._errands.name_at(claim.place)} is outside the organisations that may have {claim.name}",
+                f"{self._orders.name_at(claim.place)} is outside the organisations that may have {claim.name}",
                 hint="`--yes` moves the claim and those that share a pod with it, and leaves behind what is in no backup",
             )
         others = self._companions(claim) if moves and claim.place else []
@@ -74,7 +74,7 @@ class Restores:
                 hint = f"{other.name} moves with {claim.name}: `--at TIME` takes older backups of both; `--yes` restores these"
                 raise RestoreNeedsConfirmation(error.message, hint=hint) from None
         for affected in (claim, *others):
-            self._errands.order(affected, "restore")
+            self._orders.order(affected, "restore")
             _require_idle(affected, state_of(affected, self._store))
         restore_order = RestoreOrder(
             id=self._random.bytes(16).hex(),
@@ -100,9 +100,9 @@ class Restores:
             return replace(state, restore=replace(state.restore, unwanted=True)) if is_open else state
 
         order = self._open_order(claim)
-        if self._errands.has_node(claim) and not self._errands.can_stop(claim.place):
+        if self._orders.has_node(claim) and not self._orders.can_stop(claim.place):
             raise Conflict(
-                f"{self._errands.name_at(claim.place)} runs a release before 0.8.0, which cannot stop a restore, so it goes on",
+                f"{self._orders.name_at(claim.place)} runs a release before 0.8.0, which cannot stop a restore, so it goes on",
                 hint="that node keeps the data of before for seven days",
             )
         await self._ledger.change(claim, mark_unwanted)
@@ -214,11 +214,11 @@ class Restores:
             if affected.name not in order.copies:
                 continue
             job = sha256(f"{order.id}/{affected.name}".encode())[:16]
-            errand = self._errands.order(affected, "restore", copy=order.copies[affected.name].id, id=job)
-            if (answer := await self._errands.run(place, errand, report_step, partial(self._is_unwanted, claim))).is_stopped:
+            backup_order = self._orders.order(affected, "restore", copy=order.copies[affected.name].id, id=job)
+            if (answer := await self._orders.run(place, backup_order, report_step, partial(self._is_unwanted, claim))).is_stopped:
                 return cancelled
             notes += answer.notes
-        return replace(order, phase="Restored", message=f"its data is on {self._errands.name_at(place)}", notes=tuple(notes))
+        return replace(order, phase="Restored", message=f"its data is on {self._orders.name_at(place)}", notes=tuple(notes))
 
     async def _wait_for_node(self, claim: BackedClaim, order: RestoreOrder, report_step: Callable[[str], None]) -> str | None:
         """Waits until all claims of the order are on one node that is alive, and returns its place; None if it is cancelled."""
@@ -227,12 +227,12 @@ class Restores:
             claims = self._claims_of_order(claim, order)
             if order.copies.keys() - {affected.name for affected in claims}:
                 raise NotFound("a claim, or its annotation, was deleted during the restore")
-            if all(same_place(affected.place, claims[0].place) and self._errands.has_node(affected) for affected in claims):
+            if all(same_place(affected.place, claims[0].place) and self._orders.has_node(affected) for affected in claims):
                 return claims[0].place
-            stranded = [affected for affected in claims if affected.place and not self._errands.has_node(affected)]
+            stranded = [affected for affected in claims if affected.place and not self._orders.has_node(affected)]
             for affected in stranded:
                 if not (order.moves and same_place(affected.place, order.place)):
-                    raise MeshUnavailable(f"{self._errands.name_at(affected.place)} went down", hint="run `veil restore` again")
+                    raise MeshUnavailable(f"{self._orders.name_at(affected.place)} went down", hint="run `veil restore` again")
                 if not self._runs_there(affected):
                     await self._ledger.steer(
                         affected, check=partial(self._ledger.require_order, claim, order), held=True, place=""

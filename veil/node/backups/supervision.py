@@ -13,8 +13,8 @@ from veil.errors import Conflict, NotFound, VeilError
 from veil.manifest.backups import EVERY
 from veil.manifest.schemas import API_VERSION
 from veil.node.backups.choice import RETRY_S, ClaimBackups, is_due
-from veil.node.backups.errands import BackupOrders
 from veil.node.backups.ledger import BackupLedger, error_text
+from veil.node.backups.orders import BackupOrders
 from veil.node.backups.restores import Restores
 from veil.objects.claims.views import held_condition
 from veil.store.backups.records import BackedClaim, BackupState, backed_claim, backed_claims, backup_status, state_of
@@ -71,14 +71,14 @@ class BackupSupervision:
         store: ObjectStore,
         clock: Clock,
         context: BackupContext,
-        errands: BackupOrders,
+        orders: BackupOrders,
         ledger: BackupLedger,
         restores: Restores,
     ) -> None:
         self._store = store
         self._clock = clock
         self._context = context
-        self._errands = errands
+        self._orders = orders
         self._ledger = ledger
         self._restores = restores
         self._copying: dict[_Key, _FollowedJob] = {}
@@ -116,7 +116,7 @@ class BackupSupervision:
     async def _copy(self, claim: BackedClaim, job: _FollowedJob) -> None:
         began_s = int(self._clock.now_s())
         try:
-            answer = await self._errands.run(claim.place, self._errands.order(claim, "copy"), job.report_step)
+            answer = await self._orders.run(claim.place, self._orders.order(claim, "copy"), job.report_step)
         except VeilError as error:
             self._not_before_s[_key(claim)] = self._clock.monotonic_s() + RETRY_S
             why = error_text(error)
@@ -158,10 +158,10 @@ class BackupSupervision:
 
         If that fails, returns the recorded ones.
         """
-        place = claim.place if self._errands.has_node(claim) else self._context.place
+        place = claim.place if self._orders.has_node(claim) else self._context.place
         make_backups = partial(ClaimBackups, name=claim.name, is_waiting=held_condition(claim.stored) is not None)
         try:
-            answer = await asyncio.wait_for(self._errands.run(place, self._errands.order(claim, "list")), LIST_WAIT_S)
+            answer = await asyncio.wait_for(self._orders.run(place, self._orders.order(claim, "list")), LIST_WAIT_S)
             is_empty = not claim.place or (place == claim.place and answer.is_empty)
             return make_backups(copies=answer.copies, earlier=answer.earlier, has_files=not is_empty)
         except VeilError as error:

@@ -16,7 +16,7 @@ STARTING = "Starting"
 class ConditionVerdict(NamedTuple):
     """Holds what a check found, for parts that can be well or unwell in several ways."""
 
-    well: bool
+    is_ok: bool
     reason: str
     message: str = ""
 

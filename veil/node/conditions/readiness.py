@@ -61,4 +61,4 @@ def _unmet(verdicts: Mapping[str, ConditionVerdict]) -> list[str]:
 
     A node stays ready while workloads go on in a standstill: a load balancer would drop all working nodes at once.
     """
-    return [kind for kind in NEEDED if kind in verdicts and not verdicts[kind].well and verdicts[kind].reason != WORKLOADS_GO_ON]
+    return [kind for kind in NEEDED if kind in verdicts and not verdicts[kind].is_ok and verdicts[kind].reason != WORKLOADS_GO_ON]

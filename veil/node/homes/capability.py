@@ -12,7 +12,7 @@ from veil.node.homes.keys import HomeKeys
 from veil.node.homes.standby import ask_committee
 from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts
-from veil.node.parts.circles import Duty
+from veil.node.parts.later_parts import Duty
 from veil.node.peers.services import PERIOD_S
 from veil.types import Clock, NamespaceId
 from veil.wire.objects import namespace_id
@@ -77,7 +77,7 @@ class HomesCapability(Capability):
         before = self._node.state.contents.lendings
         await self._keys.sync()
         if self._node.state.contents.lendings != before:
-            self._node.circles.wake(Duty.OBJECTS)
+            self._node.later_parts.wake(Duty.OBJECTS)
 
     def _names(self) -> dict[NamespaceId, bytes]:
         state, directory = self._node.state, self._node.traffic.service_directory

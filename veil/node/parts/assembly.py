@@ -15,12 +15,12 @@ from veil.node.moves.capability import MovesCapability
 from veil.node.overview.capability import OverviewCapability
 from veil.node.owners.capability import OwnersCapability
 from veil.node.parts.capability import Capability, CoreParts, refuse_repeats
-from veil.node.parts.circles import LaterParts
 from veil.node.parts.cluster_state import make_cluster_state
 from veil.node.parts.conditions import Health, make_health
 from veil.node.parts.execution import make_execution
 from veil.node.parts.foundation import Foundation
 from veil.node.parts.key_epochs import make_key_epochs
+from veil.node.parts.later_parts import LaterParts
 from veil.node.parts.listeners import Listeners, make_listeners
 from veil.node.parts.protocols import make_protocols
 from veil.node.parts.traffic import make_traffic
@@ -71,23 +71,23 @@ class NodeParts(CoreParts):
 
 def make_parts(base: Foundation, words: Callable[[], Obj] = dict) -> NodeParts:
     """Makes the parts and starts none. The chain's client must have been started. Raises ConfigInvalid."""
-    circles = LaterParts()
-    state = make_cluster_state(base, circles)
-    keys = make_key_epochs(base, state, circles)
-    circles.epochs = keys.epochs
-    work = make_execution(base, state, keys, circles)
-    circles.placement = work.placement
-    protocols = make_protocols(base, state, work, circles)
-    circles.viewing = protocols.viewing
-    upkeep = make_upkeep(base, state, keys, work, circles)
+    later_parts = LaterParts()
+    state = make_cluster_state(base, later_parts)
+    keys = make_key_epochs(base, state, later_parts)
+    later_parts.epochs = keys.epochs
+    work = make_execution(base, state, keys, later_parts)
+    later_parts.placement = work.placement
+    protocols = make_protocols(base, state, work, later_parts)
+    later_parts.viewing = protocols.viewing
+    upkeep = make_upkeep(base, state, keys, work, later_parts)
     traffic = make_traffic(base, state, work)
-    core = CoreParts(circles, base, state, keys, work, protocols, upkeep, traffic)
+    core = CoreParts(later_parts, base, state, keys, work, protocols, upkeep, traffic)
     capabilities = _make_capabilities(core)
     health = make_health(base, state, keys, work, upkeep, traffic, capabilities)
-    circles.absence = health.absence
+    later_parts.absence = health.absence
     listeners = make_listeners(core, capabilities, health, words)
-    circles.channel, circles.api = upkeep.channel, listeners.api
-    return NodeParts(circles, base, state, keys, work, protocols, upkeep, traffic, capabilities, health, listeners)
+    later_parts.channel, later_parts.api = upkeep.channel, listeners.api
+    return NodeParts(later_parts, base, state, keys, work, protocols, upkeep, traffic, capabilities, health, listeners)
 
 
 def _make_capabilities(core: CoreParts) -> list[Capability]:

@@ -19,11 +19,11 @@ from veil.api.sources import ApiSources
 from veil.mesh.ports import Handler
 from veil.node.conditions.health import Condition
 from veil.node.loop import Periodic
-from veil.node.parts.circles import LaterParts
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.execution import Execution
 from veil.node.parts.foundation import Foundation
 from veil.node.parts.key_epochs import KeyEpochs
+from veil.node.parts.later_parts import LaterParts
 from veil.node.parts.protocols import PeerProtocols
 from veil.node.parts.traffic import Traffic
 from veil.node.parts.upkeep import Upkeep
@@ -33,7 +33,7 @@ from veil.node.parts.upkeep import Upkeep
 class CoreParts:
     """Holds the parts from which capabilities are made, in the order in which they are made themselves."""
 
-    circles: LaterParts
+    later_parts: LaterParts
     base: Foundation
     state: ClusterState
     keys: KeyEpochs

@@ -16,8 +16,8 @@ from veil.node.events.chain import ChainEvents
 from veil.node.guests import Guests
 from veil.node.instances.reports import InstanceReports
 from veil.node.membership import is_dev_chain
-from veil.node.parts.circles import Duty, LaterParts
 from veil.node.parts.foundation import Foundation
+from veil.node.parts.later_parts import Duty, LaterParts
 from veil.node.parts.viewpoint import Viewpoint
 from veil.node.view import NodeView
 from veil.objects.contents import Contents
@@ -53,7 +53,7 @@ class ClusterState:
     reader: ChainReader
 
 
-def make_cluster_state(base: Foundation, circles: LaterParts) -> ClusterState:
+def make_cluster_state(base: Foundation, later_parts: LaterParts) -> ClusterState:
     """Opens the stores. The chain's client must have been started, because only the chain knows the cluster's id."""
     settings, directory, chain = base.settings, base.settings.directory, base.chain
     announced = [parse_place(address).host for address in base.announce]
@@ -78,8 +78,8 @@ def make_cluster_state(base: Foundation, circles: LaterParts) -> ClusterState:
         capture=settings.capture,
         limits=settings.mesh,
     )
-    view = NodeView(projection, circles.key_epoch)
-    viewpoint = Viewpoint(base.identity.peer_id, projection, view, circles)
+    view = NodeView(projection, later_parts.key_epoch)
+    viewpoint = Viewpoint(base.identity.peer_id, projection, view, later_parts)
     reports = InstanceReports(
         store,
         projection,
@@ -89,7 +89,7 @@ def make_cluster_state(base: Foundation, circles: LaterParts) -> ClusterState:
         is_home=viewpoint.is_home,
         settings=PRESETS[settings.preset],
     )
-    reports.on_incomplete = partial(circles.wake, Duty.CONTAINERS)
+    reports.on_incomplete = partial(later_parts.wake, Duty.CONTAINERS)
     events = ChainEvents(reports.events, base.clock, operator=chain.operator, host=settings.name, name=viewpoint.name_of)
     chain.on_sent = events.note_transaction
     contents = Contents(mesh, base.identity, projection)
@@ -109,13 +109,13 @@ def make_cluster_state(base: Foundation, circles: LaterParts) -> ClusterState:
             owns=viewpoint.owns,
             clock=base.clock,
         ),
-        acting=ActingHome(mesh, projection, base.clock, circles.reset_watches),
+        acting=ActingHome(mesh, projection, base.clock, later_parts.reset_watches),
         reports=reports,
         follower=ChainFollower(chain, projection, base.clock, events.note_block),
         light_client=LightClient(directory, base.small, settings.rpc_urls[0], mesh, projection)
         if base.small and base.small.seats
         else None,
         contents=contents,
-        name_keys=NameKeys(directory, base.identity, mesh, projection, partial(circles.wake, Duty.OBJECTS)),
+        name_keys=NameKeys(directory, base.identity, mesh, projection, partial(later_parts.wake, Duty.OBJECTS)),
         reader=ChainReader(store, projection, contents, mesh),
     )

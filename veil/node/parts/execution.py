@@ -11,11 +11,11 @@ from veil.node.draining import Draining
 from veil.node.free_room.exposure import Exposure, other_organisations
 from veil.node.free_room.secret_reserve import SecretReserve, load_reserve
 from veil.node.instances.updated_objects import UpdatedObjects
-from veil.node.parts.circles import LaterParts
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.foundation import Foundation
 from veil.node.parts.hosting import Hosting
 from veil.node.parts.key_epochs import KeyEpochs
+from veil.node.parts.later_parts import LaterParts
 from veil.node.parts.machine_hosting import MachineHosting
 from veil.node.runtimes import registries_of
 from veil.node.signed_images import SignedImages
@@ -43,20 +43,20 @@ class Execution:
     updated_objects: UpdatedObjects
 
 
-def make_execution(base: Foundation, state: ClusterState, keys: KeyEpochs, circles: LaterParts) -> Execution:
+def make_execution(base: Foundation, state: ClusterState, keys: KeyEpochs, later_parts: LaterParts) -> Execution:
     """Makes the parts from the operator's settings."""
     transcripts = Transcripts(
         base.settings.directory / "transcripts", base.clock, retention_s=lambda: state.view.policy().transcript_retention_s
     )
     allowed_images = AllowedImages(state.projection, state.mesh, _signed_images(base, state))
-    hosting = _hosting(base, state, allowed_images, circles)
+    hosting = _hosting(base, state, allowed_images, later_parts)
     reserve = load_reserve(
         base.settings.directory, base.identity.seed, base.settings.secret_reserve_percent, hosting.capacity.total
     )
     strangers = partial(other_organisations, state.view, state.projection, base.identity.peer_id)
     exposure = Exposure(base.journal.counters, base.clock, reserve.percent, strangers, lambda: base.lending.share is not None)
     placement = _placement(base, state, keys, hosting, transcripts, allowed_images.signed, reserve=reserve, exposure=exposure)
-    placement.local.has_ledgers = lambda: circles.channel.has_ledgers and not circles.absence.has_slept
+    placement.local.has_ledgers = lambda: later_parts.channel.has_ledgers and not later_parts.absence.has_slept
     draining = Draining(
         placement,
         name=state.viewpoint.name,
@@ -87,12 +87,12 @@ def _signed_images(base: Foundation, state: ClusterState) -> SignedImages:
     return SignedImages(state.projection, state.mesh, base.clock, verifier, own=tuple(map(read_signer, settings.image_signers)))
 
 
-def _hosting(base: Foundation, state: ClusterState, images: AllowedImages, circles: LaterParts) -> Hosting:
+def _hosting(base: Foundation, state: ClusterState, images: AllowedImages, later_parts: LaterParts) -> Hosting:
     if isinstance(base.runtime, KubernetesNamespace):
         from veil.node.parts.pod_hosting import PodHosting  # its 50 modules would weigh on every machine's node
 
-        return PodHosting(base, base.runtime, state, images, circles)
-    return MachineHosting(base, base.runtime, state, images, circles)
+        return PodHosting(base, base.runtime, state, images, later_parts)
+    return MachineHosting(base, base.runtime, state, images, later_parts)
 
 
 def _placement(

@@ -13,9 +13,9 @@ from veil.node.epochs.loading import EpochLoader
 from veil.node.epochs.retired import RetiredEpochs
 from veil.node.epochs.share_ownership import ShareClaims
 from veil.node.epochs.spent_keys import SpentSealingKeys
-from veil.node.parts.circles import Duty, LaterParts
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.foundation import Foundation
+from veil.node.parts.later_parts import Duty, LaterParts
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -30,7 +30,7 @@ class KeyEpochs:
     budget: DecryptionBudget
 
 
-def make_key_epochs(base: Foundation, state: ClusterState, circles: LaterParts) -> KeyEpochs:
+def make_key_epochs(base: Foundation, state: ClusterState, later_parts: LaterParts) -> KeyEpochs:
     """Makes the parts; no epoch is loaded until its loop runs."""
     settings, journal, projection = base.settings, base.journal, state.projection
     claims = ShareClaims(base.identity, projection, journal.id, lambda: state.follower.caught_up)
@@ -45,7 +45,7 @@ def make_key_epochs(base: Foundation, state: ClusterState, circles: LaterParts) 
         public_key_file=settings.public_key_file,
         evaluator_threads=settings.evaluator_threads,
         evaluator_engine="concrete" if settings.evaluator_engine == "concrete" else "kernel",
-        on_claim=partial(circles.wake, Duty.MEMBERSHIP),
+        on_claim=partial(later_parts.wake, Duty.MEMBERSHIP),
     )
     gate = EpochGate(
         identity=base.identity,
@@ -54,9 +54,9 @@ def make_key_epochs(base: Foundation, state: ClusterState, circles: LaterParts) 
         files=ConsentFiles(settings.directory),
         caught_up=lambda: state.follower.caught_up,
         accepts_any=settings.key_epochs == "any",
-        on_accepted=partial(circles.wake, Duty.KEY_EPOCH),
+        on_accepted=partial(later_parts.wake, Duty.KEY_EPOCH),
     )
-    epochs = EpochKeeper(projection=projection, gate=gate, loader=loader, on_parts=circles.epoch_changed)
+    epochs = EpochKeeper(projection=projection, gate=gate, loader=loader, on_parts=later_parts.epoch_changed)
     return KeyEpochs(
         claims=claims,
         gate=gate,

@@ -35,9 +35,9 @@ from veil.node.image_grants import ImagesGiven
 from veil.node.instances.slots import SlotNode, Slots
 from veil.node.loop import Periodic
 from veil.node.offers import offers_of
-from veil.node.parts.circles import LaterParts
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.foundation import Foundation
+from veil.node.parts.later_parts import LaterParts
 from veil.node.runtimes import (
     capacity_limits,
     daemon_socket,
@@ -65,7 +65,7 @@ log = logging.getLogger(__name__)
 SHARE_PERIOD_S = 1.0
 
 
-def _slot_node(base: Foundation, state: ClusterState, circles: LaterParts, is_off_duty: Callable[[], bool]) -> SlotNode:
+def _slot_node(base: Foundation, state: ClusterState, later_parts: LaterParts, is_off_duty: Callable[[], bool]) -> SlotNode:
     access = state.view.access
 
     def leaf(key: ReplicaKey) -> bytes:
@@ -80,8 +80,8 @@ def _slot_node(base: Foundation, state: ClusterState, circles: LaterParts, is_of
         life=state.view.life,
         is_home=lambda peer, key: bool(access.told(TASKS, peer, key.namespace_id)) and access.writes(peer, key.namespace_id),
         is_closed=lambda slot: is_off_duty() or state.viewpoint.status() == "Cordoned" or slot.text in state.guests.book.notices,
-        on_status=circles.status_changed,
-        on_gone=circles.instance_gone,
+        on_status=later_parts.status_changed,
+        on_gone=later_parts.instance_gone,
     )
 
 
@@ -89,7 +89,7 @@ class MachineHosting:
     """Implements :class:`veil.node.parts.hosting.Hosting` with a container runtime, as the operator's settings allow."""
 
     def __init__(
-        self, base: Foundation, runtime: Runtime, state: ClusterState, images: AllowedImages, circles: LaterParts
+        self, base: Foundation, runtime: Runtime, state: ClusterState, images: AllowedImages, later_parts: LaterParts
     ) -> None:
         settings, directory = base.settings, base.settings.directory
         self._base, self._runtime = base, runtime
@@ -113,7 +113,7 @@ class MachineHosting:
         self._offers = offers_of(settings, consent, base.classes)
         self.meter = Measuring(runtime, base.clock, settings.name)
         self.builds = Builds(runtime, registries_of(settings))
-        self.services = make_services(settings, circles.services_waker())
+        self.services = make_services(settings, later_parts.services_waker())
         networks = make_networks(settings, self.services, lambda: state.projection.address_blocks().get(base.identity.peer_id))
         facts = facts_of(state.view, state.viewpoint.owns, lambda task: self.slots.name_of(task))
         self._datasets = NodeDatasets(settings, base.clock, facts, DatasetImages(runtime, images.signed.verifier), networks)
@@ -137,7 +137,7 @@ class MachineHosting:
             ),
             on_gone=lambda key: self.slots.gone(key),
         )
-        self.slots: Slots = Slots(_slot_node(base, state, circles, lambda: self.capacity.off_duty), self.agent)
+        self.slots: Slots = Slots(_slot_node(base, state, later_parts, lambda: self.capacity.off_duty), self.agent)
         machine = MachineSize(directory, base.clock)
         self.capacity: MeasuredCapacity = MeasuredCapacity(
             base.clock,

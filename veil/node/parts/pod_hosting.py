@@ -10,9 +10,9 @@ from veil.concurrency.task_set import TaskSet
 from veil.node.conditions.health import Condition, ConditionVerdict
 from veil.node.loop import Periodic
 from veil.node.offers import offers_of
-from veil.node.parts.circles import LaterParts
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.foundation import Foundation
+from veil.node.parts.later_parts import LaterParts
 from veil.node.runtimes import registries_of
 from veil.placement.settings import PRESETS
 from veil.pods import installation
@@ -43,7 +43,7 @@ class PodHosting:
     slots = None
 
     def __init__(
-        self, base: Foundation, namespace: KubernetesNamespace, state: ClusterState, images: ImagePolicy, circles: LaterParts
+        self, base: Foundation, namespace: KubernetesNamespace, state: ClusterState, images: ImagePolicy, later_parts: LaterParts
     ) -> None:
         settings, clock, cluster = base.settings, base.clock, base.settings.kubernetes
         self._settings, self._state = settings, state
@@ -62,7 +62,7 @@ class PodHosting:
         self._trial = PolicyTrial(namespace, base.random, settings=cluster)
         self.offers = offers_of(settings, Consent(), base.classes)
         self.builds = Builds(None, registries_of(settings))
-        self.services = GatewaySupervisor(settings.directory, clock, on_served=circles.services_waker())
+        self.services = GatewaySupervisor(settings.directory, clock, on_served=later_parts.services_waker())
         self._networks = PodNetworks(namespace, self.services, clock, settings=cluster, allowed=settings.network_allow)
         surroundings = PodSurroundings(
             node=settings.name, settings=cluster, grace_max_s=settings.grace_max_s, registry_hosts=settings.registry_hosts
@@ -71,9 +71,9 @@ class PodHosting:
             namespace,
             clock,
             settings.directory / RECORDS,
-            circles.status_changed,
+            later_parts.status_changed,
             setup=PodSetup(surroundings=surroundings, networks=self._networks, image_policy=images),
-            on_gone=circles.instance_gone,
+            on_gone=later_parts.instance_gone,
         )
         self.meter = self.agent.meter
         self._tasks = TaskSet()

@@ -8,10 +8,10 @@ from veil.agent.machine.disk_scans import DiskScans
 from veil.client.kinds import GROUP
 from veil.identity import peer_id_text
 from veil.node.instances.present_replicas import PresentReplicas
-from veil.node.parts.circles import Duty, LaterParts
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.execution import Execution
 from veil.node.parts.foundation import Foundation
+from veil.node.parts.later_parts import Duty, LaterParts
 from veil.node.peers.auditing import Auditing
 from veil.node.peers.containers import MeshContainers
 from veil.node.peers.down_marks import DownMarks
@@ -42,7 +42,7 @@ class PeerProtocols:
     posts: MeshPosts
 
 
-def make_protocols(base: Foundation, state: ClusterState, work: Execution, circles: LaterParts) -> PeerProtocols:
+def make_protocols(base: Foundation, state: ClusterState, work: Execution, later_parts: LaterParts) -> PeerProtocols:
     """Makes the parts; each registers its protocol with the mesh."""
     identity, mesh, access, placement, agent = base.identity, state.mesh, state.view.access, work.placement, work.hosting.agent
     note, present = partial(_note_session, state), PresentReplicas(agent, work.hosting.meter, placement.is_outlived)
@@ -57,7 +57,7 @@ def make_protocols(base: Foundation, state: ClusterState, work: Execution, circl
             reports=state.reports,
             coordinates=placement.coordinates,
             hears=placement.hears,
-            on_keys=partial(circles.wake, Duty.OBJECTS),
+            on_keys=partial(later_parts.wake, Duty.OBJECTS),
         ),
         auditing=Auditing(
             name_of=state.projection.names.name_of,

@@ -15,12 +15,12 @@ from veil.node.child_logs import CONTROLLERS_LOG
 from veil.node.controllers import ControllersChild, has_work_for_controllers
 from veil.node.epochs.facts import sealing_keys
 from veil.node.membership import Introduction, Membership, MeshAddresses
-from veil.node.parts.circles import LaterParts
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.execution import Execution
 from veil.node.parts.foundation import Foundation
 from veil.node.parts.home_images import home_images
 from veil.node.parts.key_epochs import KeyEpochs
+from veil.node.parts.later_parts import LaterParts
 from veil.node.records.claim_endings import ClaimEndings
 from veil.node.records.claim_places import ClaimPlaces
 from veil.node.records.daemonset_replicas import ReplicaCounts
@@ -54,7 +54,7 @@ class Upkeep:
     membership: Membership
 
 
-def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execution, circles: LaterParts) -> Upkeep:
+def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execution, later_parts: LaterParts) -> Upkeep:
     """Makes the parts. Raises ConfigInvalid if the node has too many labels."""
     settings, directory = base.settings, base.settings.directory
     mesh, projection, store, acting = state.mesh, state.projection, state.store, state.acting
@@ -110,7 +110,7 @@ def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
         ),
         claim_endings=ClaimEndings(store, projection, claims, acts=acting.acts),
         replica_counts=replica_counts,
-        membership=_membership(base, state, keys, work, circles),
+        membership=_membership(base, state, keys, work, later_parts),
     )
 
 
@@ -161,7 +161,7 @@ def _writer(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execut
     )
 
 
-def _membership(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execution, circles: LaterParts) -> Membership:
+def _membership(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execution, later_parts: LaterParts) -> Membership:
     def applied_policy_digest() -> bytes:
         """Returns the digest of the policy that this node applies; empty while it does not have all of it."""
         root = work.allowed_images.root
@@ -182,7 +182,7 @@ def _membership(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
             taints=dict(settings.taints),
             agreed=applied_policy_digest,
             abstains=lambda: keys.epochs.abstains,
-            stands_aside=lambda: circles.absence.stands_aside,
+            stands_aside=lambda: later_parts.absence.stands_aside,
         ),
         where=MeshAddresses(
             addresses=lambda: state.mesh.published,

@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 
 from veil.identity import peer_id_text
-from veil.node.parts.circles import LaterParts
+from veil.node.parts.later_parts import LaterParts
 from veil.node.view import NodeView
 from veil.placement.rules.eligibility import find_workload
 from veil.store.projection import Projection
@@ -19,7 +19,7 @@ class Viewpoint:
     peer: PeerId
     projection: Projection
     view: NodeView
-    circles: LaterParts
+    later_parts: LaterParts
 
     def name(self) -> str:
         """Returns this node's name in the registry, which has a suffix if another node registered that name first."""
@@ -54,14 +54,14 @@ class Viewpoint:
 
     def may_show(self, workload: ObjectId) -> bool:
         """True if this node shows the workload's replicas while another node coordinates it."""
-        return self.view.may_be_home(workload, self.peer) or self.circles.views(workload)
+        return self.view.may_be_home(workload, self.peer) or self.later_parts.views(workload)
 
     def shows(self, workload: ObjectId) -> bool:
         """True if this node shows the workload's replicas.
 
         A coordinator's deputy hears of them too, but does not show them: it would keep dropping and recreating their Instances.
         """
-        return self.circles.coordinates(workload) or self.may_show(workload)
+        return self.later_parts.coordinates(workload) or self.may_show(workload)
 
     def steering(self, workload: ObjectId) -> Steering:
         """Returns what steers the workload's replicas; the defaults for one that is gone."""

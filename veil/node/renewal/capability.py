@@ -70,6 +70,6 @@ def _own_keys(node: CoreParts) -> OwnKeys | None:
     if (parts := keeper.parts) is None:
         return None
     limit = limit_by(node.base.journal.rounds, parts.key_epoch, node.state.view.policy(), padded=parts.encryptor.pads_demands)
-    is_prepared = keeper.prepared.well or keeper.prepared.reason == keeper.fhe.reason == "ClassUnreachable"
+    is_prepared = keeper.prepared.is_ok or keeper.prepared.reason == keeper.fhe.reason == "ClassUnreachable"
     prepared = keeper.next_parts.key_epoch if keeper.next_parts is not None and is_prepared else None
     return OwnKeys(parts.key_epoch, limit.used / max(1, limit.allowed), keeper.fhe.reason in SHARE_LOST, prepared)

@@ -77,6 +77,6 @@ class RolesCapability(Capability):
         base, state, organisation = self._node.base, self._node.state, self._organisation
         if self._opened is None or self._opened[0] != organisation.id():
             book = RoleBook(base.settings.directory / "roles" / organisation.id(), state.store, organisation.life_of, base.clock)
-            wake = partial(self._node.circles.wake, LOOP)
+            wake = partial(self._node.later_parts.wake, LOOP)
             self._opened = organisation.id(), RoleSharing(book, state.mesh, organisation.other_nodes, base.clock, wake)
         return self._opened[1]

@@ -5,7 +5,7 @@ from functools import partial
 from veil.node.conditions.health import Condition, ConditionVerdict
 from veil.node.loop import Periodic
 from veil.node.parts.capability import Capability, CoreParts
-from veil.node.parts.circles import Duty
+from veil.node.parts.later_parts import Duty
 from veil.node.sites.certificates import PERIOD_S as CERTIFICATES_S
 from veil.node.sites.certificates import SiteCertificates
 from veil.node.sites.certified import pem_in
@@ -27,7 +27,7 @@ class SitesCapability(Capability):
     def __init__(self, node: CoreParts) -> None:
         state, settings, peer, clock = node.state, node.base.settings, node.base.identity.peer_id, node.base.clock
         self._state = state
-        self._circles = node.circles
+        self._later_parts = node.later_parts
         self._carrier = node.work.hosting.services
         self._certificates = SiteCertificates(
             store=state.store,
@@ -71,7 +71,7 @@ class SitesCapability(Capability):
             await self._directory.sync()
         finally:
             if self._sites() != before:
-                self._circles.wake(Duty.SERVICES)
+                self._later_parts.wake(Duty.SERVICES)
 
     def _sites(self) -> tuple[Site, ...]:
         return self._carrier.sites if self._carrier is not None else ()

@@ -50,7 +50,7 @@ class TasksCapability(Capability):
             public_name=partial(node.state.projection.names.public_name, "Workload"),
             images=partial(home_images, base.settings.directory, state.viewpoint),
             on_run=state.reports.note_task,
-            wake=partial(node.circles.wake, _SCHEDULING),
+            wake=partial(node.later_parts.wake, _SCHEDULING),
             lease_s=PRESETS[base.settings.preset].lease_s,
         )
         self._tasks = TaskScheduler(home)

@@ -9,7 +9,7 @@ from veil.manifest.references import values_of
 from veil.node.homes.committee import CommitteeLink, alive_among
 from veil.node.homes.shared_box import open_box
 from veil.node.parts.capability import CoreParts
-from veil.node.parts.circles import Duty
+from veil.node.parts.later_parts import Duty
 from veil.placement.log.leaves import key_of
 from veil.store.envelopes import envelope_of
 from veil.store.rows import ObjectRow
@@ -85,7 +85,7 @@ class UpdateFetcher:
         except (VeilError, KeyError, TypeError, ValueError, AttributeError) as error:
             log.debug("a changed object cannot be opened: %s", type(error).__name__)
         else:
-            self._node.circles.wake(Duty.AGENT)
+            self._node.later_parts.wake(Duty.AGENT)
 
     async def _ask_home(self, home: PeerId, question: bytes) -> ObjectKeys:
         try:

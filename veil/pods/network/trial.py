@@ -59,7 +59,7 @@ _OWN_ALONE = "only this operator's instances run here"
 class TrialVerdict(NamedTuple):
     """Holds the status, reason and message of the node's condition ``Isolated``. They name no machine and no address."""
 
-    well: bool
+    is_ok: bool
     reason: str
     message: str = ""
 
@@ -109,7 +109,7 @@ class PolicyTrial:
 
     @property
     def is_isolating(self) -> bool:
-        return self.verdict.well
+        return self.verdict.is_ok
 
     async def run(self) -> None:
         """Tries again and again until it is cancelled. A trial that does not finish leaves an earlier verdict in force."""
@@ -118,13 +118,13 @@ class PolicyTrial:
             verdict = await self.try_once()
             if verdict != self.verdict and (verdict != NOT_FINISHED or self.verdict == UNTRIED):
                 log.log(
-                    logging.INFO if verdict.well else logging.WARNING, "%s", verdict.message or "NetworkPolicies are enforced"
+                    logging.INFO if verdict.is_ok else logging.WARNING, "%s", verdict.message or "NetworkPolicies are enforced"
                 )
                 self.verdict = verdict
                 self._on_change()
-            if verdict.well:
+            if verdict.is_ok:
                 backoff.reset()
-            await asyncio.sleep(PASSED_S if verdict.well else backoff.failed())
+            await asyncio.sleep(PASSED_S if verdict.is_ok else backoff.failed())
 
     async def try_once(self) -> TrialVerdict:
         """Runs one trial, and deletes its objects and those of trials that were interrupted."""
@@ -155,7 +155,7 @@ class PolicyTrial:
         ends = await self._until([free, confined], _ending)
         ips_by_pod = await self._until(names, lambda pod: [pod["status"].get(field, "") for field in ("podIP", "hostIP")])
         verdict = judge(*ends, addresses=[ip for ips in ips_by_pod for ip in ips if ip], outside=self._outside)
-        if not verdict.well:
+        if not verdict.is_ok:
             log.info("the trial's pods ended with %s", [(end["exitCode"], end.get("message", "")) for end in ends])
         elif self._settings.image_pull_secrets or self._settings.gate_image:
             return await self._try_gate(f"{trial}-gate")

@@ -69,7 +69,7 @@ async def test_setting_it_back_withdraws_it(world: World) -> None:
     assert world.chain.operator in check_limits_kept(world.projection).message
     await world.chain.revoke_role(ASK_FREELY, world.chain.operator)
     await after(world, min_candidates=8)
-    assert check_limits_kept(world.projection).well
+    assert check_limits_kept(world.projection).is_ok
     assert await after(world, NOTICE_S) == NEW_CLUSTER
 
 

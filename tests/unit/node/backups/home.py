@@ -18,10 +18,10 @@ from veil.manifest.schemas import API_VERSION
 from veil.manifest.steering import places_of, restoring_of, steered_status
 from veil.mesh.ports import Member, PeerState
 from veil.node.backups.choice import FIRST_COPY_AFTER_S
-from veil.node.backups.errands import BackupOrders
 from veil.node.backups.jobs import BackupJobs
 from veil.node.backups.ledger import BackupLedger
 from veil.node.backups.leftovers import BackupLeftovers
+from veil.node.backups.orders import BackupOrders
 from veil.node.backups.restores import Restores
 from veil.node.backups.supervision import BACKUPS_S, BackupContext, BackupSupervision
 from veil.node.backups.work import access_of
@@ -87,7 +87,7 @@ class BackupHome:
     def restart(self) -> None:
         """Makes the supervision anew: it knows only what is on the chain."""
         store, clock, random = self.store, self.clock, SeededRandom()
-        errands = BackupOrders(
+        orders = BackupOrders(
             store,
             cast(Any, self),
             random,
@@ -104,7 +104,7 @@ class BackupHome:
         standing = BackupContext(
             acts=lambda name: True, place=place_of(HOME), least_version=lambda: self.least_version, tidy=tidy
         )
-        self.backups = BackupSupervision(store, clock, standing, errands, ledger, Restores(store, errands, ledger, clock, random))
+        self.backups = BackupSupervision(store, clock, standing, orders, ledger, Restores(store, orders, ledger, clock, random))
 
     def _holder_at(self, place: str, namespace: str, name: str) -> DataHolder | None:
         return next((admitted_with_data(peer) for peer in NAMES.keys() - self.excluded if is_at(place, peer)), None)

@@ -17,7 +17,7 @@ async def test_a_chain_whose_blocks_never_get_final_is_told(missing: str, said: 
     state.view.policy.return_value.finality = ""
     found = await verdict("BlocksFinal", health_of(base=base, state=state))
     assert found.message.startswith(said)
-    assert found.well == (not said)
+    assert found.is_ok == (not said)
 
 
 async def test_no_ether_and_unforeseen_errors_are_conditions() -> None:
@@ -53,12 +53,12 @@ async def test_a_node_that_signs_with_its_former_operator_s_key_is_told() -> Non
         return await verdict("Registered", health_of(base=MagicMock(chain=Mock(operator=operator)), state=state))
 
     found = await registered("0xold")
-    assert (found.well, found.reason) == (False, "OtherOperator")
+    assert (found.is_ok, found.reason) == (False, "OtherOperator")
     assert "0xnew" in found.message
     assert await registered("0xnew") == (True, "Active", "")
     row.info = None
     found = await registered("0xnew")
-    assert (found.well, found.reason) == (True, "NotPublished")
+    assert (found.is_ok, found.reason) == (True, "NotPublished")
 
 
 @pytest.mark.parametrize(

@@ -184,7 +184,7 @@ def test_the_condition_and_readiness_say_whether_workloads_go_on(has_channel: bo
     projection.organisations.return_value = [Mock(seat=number) for number in nodes]
     verdict = blocks_come(Standstill(7, ("lab",)), projection, mesh)
     assert isinstance(verdict, ConditionVerdict)
-    assert (verdict.well, "lab is silent" in verdict.message, words in verdict.message) == (False, True, True)
+    assert (verdict.is_ok, "lab is silent" in verdict.message, words in verdict.message) == (False, True, True)
     assert Readiness(lambda: {"BlocksCome": verdict}).lacks() == ["BlocksCome: WorkloadsWait"] * lacks
 
 

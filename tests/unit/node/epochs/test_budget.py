@@ -83,9 +83,9 @@ def test_it_is_told_from_four_fifths_on(journal: Journal) -> None:
 def test_it_is_told_a_month_ahead_at_the_last_weeks_pace(journal: Journal) -> None:
     for number in range(7):
         spend(journal, number, ALICE)
-    assert budget_of(journal, 37, day=6).verdict.well
+    assert budget_of(journal, 37, day=6).verdict.is_ok
     assert budget_of(journal, 36, day=6).verdict.message.endswith("the rest lasts 29 days")
-    assert budget_of(journal, 36, day=8).verdict.well
+    assert budget_of(journal, 36, day=8).verdict.is_ok
     assert budget_of(journal, 36, day=6).outlook() == {"left": 29, "allowed": 36, "days": 29}
     assert budget_of(journal, 36, 10, day=8).outlook() == {"left": 3, "allowed": 10, "days": None}
 
@@ -95,7 +95,7 @@ def test_the_candidate_with_most_decisions_counts(journal: Journal) -> None:
     for number in range(3):
         spend(journal, number, ALICE)
         spend(journal, number + 10, BOB)
-    assert budget.verdict.well
+    assert budget.verdict.is_ok
     spend(journal, 4, ALICE, BOB)
     assert budget.verdict.message == "4 of 4 decisions with one candidate that epoch 1 allows are used"
 
@@ -103,12 +103,12 @@ def test_the_candidate_with_most_decisions_counts(journal: Journal) -> None:
 @pytest.mark.parametrize(("padded", "left"), [(True, 33_000), (False, 0)])
 def test_a_cluster_that_has_spent_its_512_goes_on_where_it_has_pads(padded: bool, left: int) -> None:
     spent = Mock(rounds=Mock(count=lambda _: 512, most_decisions=lambda _: 512, count_since=lambda *_: 512))
-    assert budget_of(spent, 33_512, padded=padded).verdict.well == padded
+    assert budget_of(spent, 33_512, padded=padded).verdict.is_ok == padded
     assert metrics.REGISTRY.get_sample_value("veil_decisions_left", {"epoch": "1"}) == left
 
 
 def test_without_an_epoch_nothing_is_missing(journal: Journal) -> None:
-    assert DecryptionBudget(journal.rounds, lambda: None, ClusterPolicy, HandClock()).verdict.well
+    assert DecryptionBudget(journal.rounds, lambda: None, ClusterPolicy, HandClock()).verdict.is_ok
     assert metrics.REGISTRY.get_sample_value("veil_decisions_left", {"epoch": "1"}) is None
 
 

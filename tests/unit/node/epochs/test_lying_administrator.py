@@ -72,7 +72,7 @@ async def test_an_epoch_of_its_own_gets_nothing(working: Keeping, activate: bool
     assert await lie(working, epoch, blobs, activate=activate) == Gains()
     shown = working.keeper.refusal if activate else working.keeper.prepared
     assert shown is not None
-    assert (shown.well, shown.reason) == (False, "EpochNotAccepted")
+    assert (shown.is_ok, shown.reason) == (False, "EpochNotAccepted")
     assert f"veil key consent {digest(epoch).hex()}" in shown.message
     assert (working.keeper.parts is None) == activate, "it can stop placement, and only by retiring the honest epoch"
 

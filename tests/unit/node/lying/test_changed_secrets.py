@@ -18,7 +18,7 @@ from veil.mesh.ports import PeerState
 from veil.node.homes.shared_box import open_box
 from veil.node.instances.replicas import desired_instances
 from veil.node.instances.updated_objects import FOLDER, UpdatedObjects, sealed_spec_of
-from veil.node.parts.circles import Duty
+from veil.node.parts.later_parts import Duty
 from veil.node.updates.capability import UpdatesCapability
 from veil.node.updates.fetching import HOME_PATIENCE_S
 from veil.placement.gate.claims import ReplicaClaim
@@ -109,7 +109,7 @@ async def test_two_members_stand_in_for_a_dead_home_node_and_only_to_the_holder(
 
 async def test_a_holder_waits_for_the_true_value_for_a_while_and_keeps_it(world, tmp_path):
     node, store, answer = world.node, world.world.store, AsyncMock()
-    node.circles.loops[Duty.AGENT] = Mock()
+    node.later_parts.loops[Duty.AGENT] = Mock()
     old = await rotate(world, b"old", 2)
     objects = gathered(TEMPLATE, lambda kind, name: store.find(kind, "default", name))
     bindings = [

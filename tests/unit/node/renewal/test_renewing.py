@@ -67,7 +67,7 @@ async def test_nothing_begins_until_every_member_has_a_standing_consent(cluster:
     await cluster.until(lambda: a.shows("RenewalNotDue", "node-c has no standing consent"))
     cluster.spend()
     await cluster.run(PATIENCE_S)
-    assert a.renewer.verdict.well
+    assert a.renewer.verdict.is_ok
     await cluster.until(lambda: a.shows("RenewalWaits", "node-c has no standing consent", "veil key renewal on"))
     assert c.shows("RenewalOff")
     assert [path.name for path in c.directory.iterdir()] == ["consents"]

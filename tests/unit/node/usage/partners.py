@@ -18,8 +18,8 @@ from veil.identity import Identity
 from veil.node.duties import Duties
 from veil.node.parts import cluster_state
 from veil.node.parts.assembly import close_parts, make_parts
-from veil.node.parts.circles import Duty
 from veil.node.parts.foundation import make_foundation
+from veil.node.parts.later_parts import Duty
 from veil.node.usage.capability import UsageCapability
 from veil.node.waking import wake_on_changes
 from veil.settings.node import NodeSettings
@@ -71,13 +71,13 @@ class PartnerNode:
         parts.upkeep.membership._publish = AsyncMock()
         await parts.upkeep.membership.sync()
         duties, by_type = Duties(parts), {type(capability): capability for capability in parts.capabilities}
-        self.usage, parts.circles.loops = by_type[UsageCapability], duties.loops()
+        self.usage, parts.later_parts.loops = by_type[UsageCapability], duties.loops()
         self.verbs = parts.listeners.api._backend(Caller(name="you")).verbs
-        wake_on_changes(parts.state.projection, parts.state.store, parts.state.reports, parts.circles.wake, duties.table)
-        parts.work.placement.subscribe_bindings(partial(parts.circles.wake, Duty.AGENT))
+        wake_on_changes(parts.state.projection, parts.state.store, parts.state.reports, parts.later_parts.wake, duties.table)
+        parts.work.placement.subscribe_bindings(partial(parts.later_parts.wake, Duty.AGENT))
         await parts.work.hosting.agent.start()
         names = [Duty.AGENT, Duty.OBJECTS, *(loop.name for loop in by_type[self.world.capability].loops())]
-        self._loops = [asyncio.create_task(parts.circles.loops[name].run()) for name in names]
+        self._loops = [asyncio.create_task(parts.later_parts.loops[name].run()) for name in names]
 
     async def stop(self, *, is_killed=False):
         for task in self._loops:
