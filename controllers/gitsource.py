@@ -105,8 +105,8 @@ class GitSourceController:
         try:
             pause_s = await self._sync(key, followed.backoff)
         except Exception as error:  # noqa: BLE001 - logged; the source is followed on
-            foreseen_error = as_veil_error(error)
-            log.warning("GitSource %s/%s: %s: %s", key.namespace, key.name, foreseen_error.reason, foreseen_error.message)
+            failure = as_veil_error(error)
+            log.warning("GitSource %s/%s: %s: %s", key.namespace, key.name, failure.reason, failure.message)
             pause_s = followed.backoff.failed()
         finally:
             if pause_s is None and self._followed.get(key) is followed:

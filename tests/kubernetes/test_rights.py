@@ -47,7 +47,7 @@ async def test_a_missing_right_is_named_with_its_purpose(given: GivenNamespace, 
     fewer = replace(secrets, verbs=tuple(verb for verb in secrets.verbs if verb != "delete"))
     await give_role(given, namespace, [(fewer if right is secrets else right).rule for right in RIGHTS])
     (said,) = (one for one in await doctor(given) if one.check == "rights")
-    assert (said.level, said.said) == (Level.FAIL, f"the node needs to delete secrets, to {secrets.purpose}")
+    assert (said.level, said.message) == (Level.FAIL, f"the node needs to delete secrets, to {secrets.purpose}")
     check = InstallationCheck(namespace, namespace.name)
     await check.sync()
     assert check.rights_problem == "the node may not delete secrets"
@@ -64,7 +64,7 @@ async def test_a_priority_class_that_is_missing_or_wrong_comes_with_its_command(
         return [one for one in await doctor(given, replace(SETTINGS, **names)) if one.check.startswith("priority class")]
 
     (missing,) = await of_classes(placeholder_priority="not-yet")
-    assert (missing.level, missing.said) == (Level.FAIL, "the cluster does not have it")
+    assert (missing.level, missing.message) == (Level.FAIL, "the cluster does not have it")
     given.kubectl(*missing.todo.partition("kubectl ")[2].split())
 
     async def is_mended() -> bool:

@@ -1,11 +1,12 @@
 """Retries failed work after a pause that grows: :class:`Backoff` says how long, and :func:`restart_on_error` restarts a task.
 
-:func:`restart_on_error` is for work that runs without end, such as reading a stream. Work that looks at a state, does what is missing and
-returns belongs in a :class:`veil.concurrency.work_queue.WorkQueue`. One operation is retried by :mod:`veil.concurrency.retries`.
+:func:`restart_on_error` is for work that runs without end, such as reading a stream. Work that looks at a state, does what is
+missing and returns belongs in a :class:`veil.concurrency.work_queue.WorkQueue`. One operation is retried by
+:mod:`veil.concurrency.retries`.
 
 A task that ends by an unforeseen error leaves a node that looks alive and does not do its work. A task that restarts at once
-fills the disk with tracebacks. Both :func:`restart_on_error` and the work queue log such an error with ``exc_info``, and the node reports
-it as a condition (:mod:`veil.node.conditions.faults`).
+fills the disk with tracebacks. Both :func:`restart_on_error` and the work queue log such an error with ``exc_info``, and the node
+reports it as a condition (:mod:`veil.node.conditions.faults`).
 """
 
 import asyncio

@@ -72,4 +72,4 @@ async def test_the_doctor_names_the_right_block(deployed: Deployed, tmp_path: Pa
         found = await asyncio.to_thread(lambda: list(local_checks.findings(tmp_path, 0.0)))
         ((endpoint,), (contract,)) = ([one for one in found if one.check == check] for check in ("chain", "contract"))
         assert (endpoint.level, contract.level) == (Level.OK, Level.FAIL if late else Level.OK)
-        assert contract.said.endswith(f"the right value is {deployed.block}") == bool(late)
+        assert contract.message.endswith(f"the right value is {deployed.block}") == bool(late)

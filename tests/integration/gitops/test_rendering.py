@@ -212,8 +212,8 @@ def test_ciphertext_in_the_values_of_a_kustomizations_chart_is_refused() -> None
 
 
 def test_the_doctor_names_a_program_that_is_missing_or_does_not_start(tmp_path: Path) -> None:
-    assert render_finding(RenderPrograms(PATH)).said == "kustomize, helm, sops: installed, and start confined"
-    assert "veil gitops install" in render_finding(RenderPrograms("")).said
+    assert render_finding(RenderPrograms(PATH)).message == "kustomize, helm, sops: installed, and start confined"
+    assert "veil gitops install" in render_finding(RenderPrograms("")).message
     (tmp_path / "helm").write_text("#!/bin/sh\n")  # as a version manager's wrapper
     (tmp_path / "helm").chmod(0o755)
     assert "no script" in render_finding(RenderPrograms(str(tmp_path))).todo
@@ -221,7 +221,7 @@ def test_the_doctor_names_a_program_that_is_missing_or_does_not_start(tmp_path: 
 
 def test_another_version_is_warned_of_and_an_old_one_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(PINNED, "helm", PINNED["helm"]._replace(version="9.1.0"))
-    assert "not 9.1.0" in render_finding(RenderPrograms(PATH)).said
+    assert "not 9.1.0" in render_finding(RenderPrograms(PATH)).message
     monkeypatch.setitem(PINNED, "helm", PINNED["helm"]._replace(least=(9, 0)))
     with pytest.raises(ManifestInvalid, match=r"needs helm 9.0 or later") as caught:
         specs(chart("live", config("db", a="b")))

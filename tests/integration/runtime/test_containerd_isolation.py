@@ -512,7 +512,7 @@ async def test_where_there_are_no_user_namespaces_containers_run_and_the_doctor_
 
     async def said() -> tuple[Level, str]:
         finding, *_ = await asyncio.to_thread(lambda: list(container_checks.findings(tmp_path)))
-        return finding.level, finding.said
+        return finding.level, finding.message
 
     for volume, level, words in (
         ("/dev", Level.WARN, "this machine's root, held back: mount of /dev: Invalid argument"),  # as on a kernel that is too old

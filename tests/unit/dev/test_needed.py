@@ -36,7 +36,7 @@ def test_one_thing_is_said_as_it_is(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_several_are_named_together_each_with_what_to_do(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(needed, "available", lambda: "containerd needs root")
+    monkeypatch.setattr(needed, "why_unavailable", lambda: "containerd needs root")
     monkeypatch.setattr(needed, "find_busybox", lacks_busybox)
     monkeypatch.setattr(installed, "lacks_concrete", lambda: True)
     with pytest.raises(ConfigInvalid) as caught:

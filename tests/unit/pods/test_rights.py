@@ -101,7 +101,7 @@ async def test_the_node_and_the_doctor_name_the_missing_verb() -> None:
     await check.sync()
     assert (check.rights_problem, check.guard_problem) == ("the node may not patch jobs.batch", "")
     (result,) = await namespace.doctor()
-    assert (result.level, result.said) == (Level.FAIL, "the node needs to patch jobs.batch, to run Instances whose work ends")
+    assert (result.level, result.message) == (Level.FAIL, "the node needs to patch jobs.batch, to run Instances whose work ends")
     assert "Role" in result.todo
 
 

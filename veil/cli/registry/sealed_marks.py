@@ -70,7 +70,10 @@ def check_all_run(
     otherwise: str,
     where: str = "every node",
 ) -> None:
-    """Raises as :func:`check_members_support_sealed_marks` does while a member lacks ``feature``. ``what`` names the epoch that needs it."""
+    """Raises as :func:`check_members_support_sealed_marks` does while a member lacks ``feature``.
+
+    ``what`` names the epoch that needs it.
+    """
     from veil.errors import Conflict
 
     if older := too_old(members, nodes_known_to(directory), feature.since):

@@ -135,4 +135,4 @@ async def test_the_doctor_names_the_command_that_hides_the_load(here):
         (before,) = await asyncio.to_thread(list, lending_checks.findings(client))
         await here.veil(before.todo.split("`")[1].removeprefix("veil"))
         (after,) = await asyncio.to_thread(list, lending_checks.findings(client))
-    assert (before.level, "your own load" in before.said, after.level) == ("warn", True, "ok")
+    assert (before.level, "your own load" in before.message, after.level) == ("warn", True, "ok")
