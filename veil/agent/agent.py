@@ -117,7 +117,7 @@ class Agent:
         self._volumes = setup.volumes or Volumes(log_dir.with_name("volumes"))
         self._assignments = Assignments(on_status)
         self._queue: WorkQueue[ReplicaKey | None] = WorkQueue(
-            "agent", self._look, lane=lambda key: key and key.namespace_id, random=random or SystemRandom()
+            "agent", self._reconcile, lane=lambda key: key and key.namespace_id, random=random or SystemRandom()
         )
         self._images = ImagePulls(
             runtime, clock, self._queue.add, setup.image_policy, has_share=lambda: self._volumes.guests.share() is not None
@@ -185,7 +185,7 @@ class Agent:
         self._queue.start()
         self._queue.add(None)
         loop = asyncio.get_running_loop()
-        jobs = {"events": self._hear, "logs": self._tend_logs, "images": self._image_gc.run, "disk": self._evictions.run}
+        jobs = {"events": self._follow_events, "logs": self._tend_logs, "images": self._image_gc.run, "disk": self._evictions.run}
         if self._networks is not None:
             jobs["networks"] = self._networks.tend
         self._tasks = [
@@ -291,7 +291,7 @@ class Agent:
                 images += [in_scope(name, desired.namespace, desired.line) for name in names]
         return images
 
-    async def _look(self, key: ReplicaKey | None) -> float | None:
+    async def _reconcile(self, key: ReplicaKey | None) -> float | None:
         """Brings one Instance closer to what is desired; with None, finds out which Instances exist.
 
         Returns when to look again.
@@ -339,7 +339,7 @@ class Agent:
             if instance not in {key.text for key in self._containers.keys() | self._assignments.all().keys()}:  # by now
                 await self._reconciler.remove_files(instance)
 
-    async def _hear(self) -> None:
+    async def _follow_events(self) -> None:
         """Follows the runtime's events, which only say where to look; after a gap the agent looks at everything.
 
         It ignores start events, because the agent starts the containers itself.

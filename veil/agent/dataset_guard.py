@@ -77,7 +77,7 @@ class DatasetGuard:
 
     async def prepare(self, key: ReplicaKey, plan: InstancePlan) -> None:
         """Checks all containers of the Instance, and mounts its datasets. Raises Forbidden, OSError."""
-        request, refusals = self._asked(key, plan), []
+        request, refusals = self._checked_request(key, plan), []
         for planned in plan.everything:  # all, so that the operator sees at once what there is to approve
             manifest = "" if _pinned_digest(planned) else await self._admission.images.loaded(planned.spec.image, own=plan.own)
             try:
@@ -96,7 +96,7 @@ class DatasetGuard:
 
     async def admit(self, key: ReplicaKey, plan: InstancePlan, planned: Planned, container: Container) -> None:
         """Returns once ``container`` may start and the record says that it does. Raises Forbidden, OSError."""
-        request = self._asked(key, plan)
+        request = self._checked_request(key, plan)
         if not container.manifest:
             raise _refusal(request.terms[0], "the node cannot tell which image the container was made from")
         signers = await self._judge(request, planned, container.manifest)
@@ -119,7 +119,7 @@ class DatasetGuard:
         if not running:
             return ""
         try:
-            request = self._asked(key, plan)
+            request = self._checked_request(key, plan)
         except Forbidden as error:
             return error.message
         if (use := self.runs.uses.get(key.text)) is None or not running.keys() <= use.runs.keys():
@@ -169,7 +169,7 @@ class DatasetGuard:
         owners = ", ".join(sorted(self._cluster.owners(key.object_id)))
         return RecordEntry(event=event, dataset="", who=owners, workload=self._cluster.called(key.object_id), command=command)
 
-    def _asked(self, key: ReplicaKey, plan: InstancePlan) -> _DatasetRequest:
+    def _checked_request(self, key: ReplicaKey, plan: InstancePlan) -> _DatasetRequest:
         """Checks the rules that apply to the Instance as a whole, and returns it with its datasets' terms. Raises Forbidden."""
         all_terms = []
         for name in plan.datasets:

@@ -242,11 +242,11 @@ def _container(
     """Returns the actions for one container, or the time at which there will be some."""
     is_over = final(plan, planned, container, history, health)
     if container is not None and not is_over and container.labels.get(LABEL_SPEC) != planned.digest:
-        return [_remove(container), _do(Verb.CREATE, planned), _do(Verb.START, planned)]
+        return [_remove(container), _action_on(Verb.CREATE, planned), _action_on(Verb.START, planned)]
     has_old_values = container is not None and container.labels.get(LABEL_VALUES) != planned.spec.labels.get(LABEL_VALUES)
     if container is not None and container.state is ContainerState.CREATED:
-        recreation = [_remove(container), _do(Verb.CREATE, planned)] if has_old_values else []
-        return [*recreation, _do(Verb.START, planned)]
+        recreation = [_remove(container), _action_on(Verb.CREATE, planned)] if has_old_values else []
+        return [*recreation, _action_on(Verb.START, planned)]
     if container is not None and container.state is ContainerState.RUNNING:
         if health.failed is None:
             return []
@@ -254,7 +254,7 @@ def _container(
     if is_over:
         return []
     if container is None and not history.started:
-        return [_do(Verb.CREATE, planned), _do(Verb.START, planned)]
+        return [_action_on(Verb.CREATE, planned), _action_on(Verb.START, planned)]
     if history.interrupted:
         return _restart(planned, container, history, now_s, fresh=True, ignored=False)
     ignored = verdict_on(plan, planned, container) is FailureAction.IGNORE
@@ -277,10 +277,10 @@ def _restart(
     if container is not None and container.state is ContainerState.EXITED and not fresh:
         return [restart]
     removals = [replace(_remove(container), container=planned.name, gives_back=ignored)] if container is not None else []
-    return [*removals, _do(Verb.CREATE, planned), restart]
+    return [*removals, _action_on(Verb.CREATE, planned), restart]
 
 
-def _do(verb: Verb, planned: Planned) -> Action:
+def _action_on(verb: Verb, planned: Planned) -> Action:
     return Action(verb=verb, id=planned.spec.id, container=planned.name)
 
 

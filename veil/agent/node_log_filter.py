@@ -47,9 +47,9 @@ class FigureFilter(logging.Filter):
         return True
 
     def without(self, text: str) -> str:
-        return _NUMBER.sub(self._shown, text)
+        return _NUMBER.sub(self._mask_figure, text)
 
-    def _shown(self, match: re.Match[str]) -> str:
+    def _mask_figure(self, match: re.Match[str]) -> str:
         number, unit = match[1], match[2] or ""
         is_hidden = number in self._figures and (unit or len(number) >= PLAIN_DIGITS)
         return HIDDEN + unit if is_hidden else match[0]

@@ -115,10 +115,10 @@ class Verbs:
     def read(self, caller: Caller, target: RequestTarget) -> Obj:
         """Returns one object as ``caller`` sees it. Raises NotFound."""
         if (guest := self.guest_of(caller, target)) is not None:
-            return self._shown(caller, target.kind, guest)
+            return self._as_served(caller, target.kind, guest)
         if target.kind == POD and (bare_target := self.bare_pod(target)) and not self.instance_of(target):
-            return self._shown(caller, BARE_POD, self._live(caller, bare_target))
-        return self._shown(caller, target.kind, self._live(caller, target))
+            return self._as_served(caller, BARE_POD, self._live(caller, bare_target))
+        return self._as_served(caller, target.kind, self._live(caller, target))
 
     def objects_for(self, caller: Caller) -> WithGuests:
         return WithGuests(self._store, caller.sees_guests)
@@ -144,7 +144,7 @@ class Verbs:
         workload = self._store.find(BARE_POD.stored, target.namespace, target.name)
         return replace(target, kind=BARE_POD) if workload is not None and is_shown(BARE_POD, workload) else None
 
-    def _shown(self, caller: Caller, kind: Kind, obj: Obj) -> Obj:
+    def _as_served(self, caller: Caller, kind: Kind, obj: Obj) -> Obj:
         """Returns one object as it is served, with its lists as its author wrote them."""
         served_obj = served(caller, kind, obj, self._store)
         is_ours = kind.anchored and kind.resource.group == GROUP and kind.stored != "GitSource"
@@ -278,7 +278,7 @@ class Verbs:
         if form == APPLY:
             return await self._apply(caller, target, change, options)
         live = self._live(caller, target)
-        whole = self._shown(replace(caller, user=None), kind, live)  # what is hidden from the user has to stay
+        whole = self._as_served(replace(caller, user=None), kind, live)  # what is hidden from the user has to stay
         changed = patched(form, whole, change, strategic=kind.resource.group != GROUP)
         return await self._replace(caller, target, live, _object(kind, stored(kind, changed)), options)
 
@@ -520,11 +520,11 @@ class Verbs:
                 wanted = admitted.with_notes(notes) if admitted else None
                 view = await public_view(new, wanted, live, self._store, self._writer, options.assumed_names)
                 return Written(view, warnings=warnings)
-            return Written(self._shown(caller, kind, _preview(new, live, self._now())), live is None, warnings)
+            return Written(self._as_served(caller, kind, _preview(new, live, self._now())), live is None, warnings)
         if not kind.anchored:
-            return Written(self._shown(caller, kind, self._put(kind, new)), live is None, warnings)
+            return Written(self._as_served(caller, kind, self._put(kind, new)), live is None, warnings)
         new, anchor_warnings = await self._anchor(kind, live, new, admitted, notes, insists=options.compares)
-        return Written(self._shown(caller, kind, new), live is None, warnings + anchor_warnings)
+        return Written(self._as_served(caller, kind, new), live is None, warnings + anchor_warnings)
 
     def _decide_sealing(self, new: Obj, live: Obj | None) -> tuple[Obj, tuple[str, ...]]:
         """Returns ``new`` with ``confidential``, and a warning if its template is public without its author having said so."""

@@ -110,7 +110,7 @@ class Watch:
             matches = self._match(obj)
             self._seen[_key(obj)] = obj if matches else None
             if matches and (not self._since or self._kind == POD):
-                served = self._shown(obj)
+                served = self._as_sent(obj)
                 chunks += [_line("ADDED", served)] if not self._since else []
         if self._held:
             chunks += [_line("ADDED", served) for served in self._held.begin() if not self._since]
@@ -170,14 +170,14 @@ class Watch:
             return _line("DELETED", self._last(obj)) if before is not None else b""
         if before is not None and self._identity(before) != self._identity(obj):
             last = {**before, "metadata": {**before["metadata"], "resourceVersion": str(event.rv)}}
-            return _line("DELETED", self._show(last)) + _line("ADDED", self._shown(obj))
+            return _line("DELETED", self._show(last)) + _line("ADDED", self._as_sent(obj))
         if key in self._renamed and _name_in(self._show(obj)) != self._renamed[key][0] and not self._has_successor(key):
-            return _line("DELETED", self._last(obj)) + _line("ADDED", self._shown(obj))  # its containers outlast a single Pod
+            return _line("DELETED", self._last(obj)) + _line("ADDED", self._as_sent(obj))  # its containers outlast a single Pod
         if before is not None and is_news is not None and not is_news(before, obj):
             return b""
-        return _line("MODIFIED" if before is not None else "ADDED", self._shown(obj))
+        return _line("MODIFIED" if before is not None else "ADDED", self._as_sent(obj))
 
-    def _shown(self, obj: Obj) -> Obj:
+    def _as_sent(self, obj: Obj) -> Obj:
         """Returns what is sent of an existing object, and remembers it if it is sent under another name."""
         served, key = self._show(obj), _key(obj)
         self._renamed.pop(key, None)

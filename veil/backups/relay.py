@@ -77,7 +77,7 @@ class RepositoryRelay:
 
     async def _carry(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:
-            name = self._asked(await reader.readuntil(b"\r\n\r\n")) if self._tunnels else self._place.host
+            name = self._requested_host(await reader.readuntil(b"\r\n\r\n")) if self._tunnels else self._place.host
             from_server, to_server = await self._connect(name)
         except BackupFailed as failure:
             self.failure = failure
@@ -92,7 +92,7 @@ class RepositoryRelay:
         finally:
             to_server.transport.abort()
 
-    def _asked(self, request: bytes) -> str:
+    def _requested_host(self, request: bytes) -> str:
         match = _CONNECT.match(request)
         if not match or int(match[2]) != self._place.port or not belongs(match[1].decode().lower(), self._place.host):
             raise BackupFailed(BackupReason.FORBIDDEN, f"{self._place.host} sends restic to another server")

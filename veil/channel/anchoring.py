@@ -80,13 +80,13 @@ class Anchoring:
         await self._report_forks()
         last = await self._contract.last()
         if last != self._last:
-            await self._look(last)
+            await self._read_new_anchors(last)
         if self._ledgers.ends() != self._covered and self._is_due(last + 1):
             await self._anchor(last + 1)
 
     # others' anchors
 
-    async def _look(self, last: int) -> None:
+    async def _read_new_anchors(self, last: int) -> None:
         """Reads the anchors that are new to this node. Only a readable anchor postpones this node's turn."""
         unseen = self._last + 1 if self._last < last else 1  # a reorg can take anchors back
         anchors = await self._contract.between(max(unseen, last - LOOKED_AT_MAX + 1, 1), last) if last else []

@@ -117,7 +117,7 @@ class ChannelContract:
         await self._send("anchor", anchor.number, anchor.root, anchor.count, anchor.data)
 
     async def fork(self, peer: PeerId, first: UpdateReceipt, second: UpdateReceipt) -> None:
-        arguments = [part for receipt in (first, second) for part in (_words(receipt), receipt.signature)]
+        arguments = [part for receipt in (first, second) for part in (_receipt_arguments(receipt), receipt.signature)]
         await self._send("fork", peer, *arguments)
 
     async def _send(self, function: str, *args: object) -> None:
@@ -146,5 +146,5 @@ def _anchor(log: RawLog) -> Anchor:
     return Anchor(int.from_bytes(log.topics[1], "big"), Digest(root), count, Digest(data))
 
 
-def _words(receipt: UpdateReceipt) -> Sequence[object]:
+def _receipt_arguments(receipt: UpdateReceipt) -> Sequence[object]:
     return receipt.update.namespace, receipt.update.number, digest(receipt.update)

@@ -46,7 +46,7 @@ class Spreading:
         self._catching_up = catching_up
         self._forks = forks
         self._tasks = TaskSet()
-        mesh.serve(CERTIFIED, self._hear)
+        mesh.serve(CERTIFIED, self._receive_update)
 
     async def close(self) -> None:
         await self._tasks.close()
@@ -82,7 +82,7 @@ class Spreading:
             return False
         return True
 
-    async def _hear(self, sender: PeerId, payload: bytes) -> bytes:
+    async def _receive_update(self, sender: PeerId, payload: bytes) -> bytes:
         attested = decode(payload, Attested)
         self._forks.see(attested)
         ledger = self._ledgers.of(attested.update.namespace)

@@ -45,7 +45,7 @@ class Writing:
             try:
                 return await self._propose(ObjectChange(kind, object_id, expected, envelope))
             except TooFewReceipts as error:
-                _tell(error.message)
+                _report_transaction(error.message)
         return await self._settling.apply(kind, object_id, expected, envelope, finalizers=finalizers, tried=not obstacle)
 
     async def delete_object(self, kind: int, object_id: ObjectId, expected: Generation) -> None:
@@ -60,7 +60,7 @@ class Writing:
                 await self._propose(ObjectChange(kind, object_id, expected, b""))
                 return
             except TooFewReceipts as error:
-                _tell(error.message)
+                _report_transaction(error.message)
         await self._settling.delete_object(kind, object_id, expected)
 
     async def _obstacle(self, kind: int, object_id: ObjectId, finalizers: int) -> str:
@@ -72,14 +72,14 @@ class Writing:
                 return "the chain keeps finalizers"
         ahead = self._projection.last_generation(kind, object_id) - self._projection.anchored_generation(kind, object_id)
         if ahead >= AHEAD_MAX:
-            _tell(f"the chain knows nothing of this object's last {ahead} generations, AHEAD_MAX is {AHEAD_MAX}")
+            _report_transaction(f"the chain knows nothing of this object's last {ahead} generations, AHEAD_MAX is {AHEAD_MAX}")
             return "too far ahead"
         if len(ledger.rows) >= LEDGER_ROWS_MAX and (kind, object_id) not in ledger.rows:
-            _tell(f"the namespace has LEDGER_ROWS_MAX={LEDGER_ROWS_MAX} objects ahead of the chain")
+            _report_transaction(f"the namespace has LEDGER_ROWS_MAX={LEDGER_ROWS_MAX} objects ahead of the chain")
             return "the ledger is full"
         return ""
 
 
-def _tell(reason: str) -> None:
+def _report_transaction(reason: str) -> None:
     log.warning("an object is written by a transaction: %s", reason)
     remark(f"written by a transaction, not through the channel: {reason}")

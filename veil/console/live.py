@@ -42,7 +42,7 @@ async def follow(request: web.Request, node: Upstream) -> web.StreamResponse:
         async for message in socket:
             if message.type is not WSMsgType.TEXT:
                 continue
-            for name, path in _asked(message.data).items():
+            for name, path in _requested_paths(message.data).items():
                 if (old_task := tasks.pop(name, None)) is not None:
                     old_task.cancel()
                 if path and len(tasks) >= FOLLOWED_MAX:
@@ -55,7 +55,7 @@ async def follow(request: web.Request, node: Upstream) -> web.StreamResponse:
     return socket
 
 
-def _asked(text: str) -> dict[str, str]:
+def _requested_paths(text: str) -> dict[str, str]:
     """Returns the paths by name in a message of the page. It ignores a malformed message, and paths outside the API."""
     try:
         paths = msgspec.json.decode(text, type=dict[str, str])

@@ -66,7 +66,7 @@ class LoginSessions(Generic[G]):
 
     def ticket(self, visitor: G) -> str:
         """Returns a new ticket, which opens one session for ``visitor``."""
-        ticket = self._word()
+        ticket = self._random_token()
         self._tickets[ticket] = (self._clock.monotonic_s() + TICKET_S, visitor)
         return ticket
 
@@ -90,7 +90,7 @@ class LoginSessions(Generic[G]):
         now_s = self._clock.monotonic_s()
         for expired_id in [session_id for session_id, session in self._open.items() if session.is_over(now_s)]:
             self._close(expired_id)
-        halves = Halves(self._word(), self._word())
+        halves = Halves(self._random_token(), self._random_token())
         self._open[halves.id] = _Session(visitor, now_s, now_s)
         return halves
 
@@ -129,5 +129,5 @@ class LoginSessions(Generic[G]):
         for end in [*self._held.get(session, ())]:
             end()
 
-    def _word(self) -> str:
+    def _random_token(self) -> str:
         return urlsafe_b64encode(self._random.bytes(HALF_BYTES)).decode().rstrip("=")

@@ -141,7 +141,7 @@ class Encoding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
         return [self.reference[resource.name] for resource in self.resources[:CELLED]]
 
     @cached_property
-    def _asked(self) -> npt.NDArray[np.float64]:
+    def _largest_demands(self) -> npt.NDArray[np.float64]:
         """Returns the largest demand of each pair of cells, as fractions of the reference.
 
         The shape is (cpu and memory, cells of cpu, cells of memory).
@@ -240,7 +240,7 @@ class Encoding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
     def _best_fit(self, free: Figures) -> npt.NDArray[np.int64]:
         """Returns for each pair of cells the finest level after the largest demand in it."""
         free_parts = [self._figure(place, free) / unit for place, unit in enumerate(self._units)]
-        return SCALES[self.levels](np.array(free_parts)[:, None, None], self._asked)
+        return SCALES[self.levels](np.array(free_parts)[:, None, None], self._largest_demands)
 
     def _rounded_up(self, resource: ResourceScale, figure: int) -> int:
         if figure < 0 or figure > resource.maximum:

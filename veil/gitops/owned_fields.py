@@ -41,7 +41,7 @@ def as_applied(obj: Obj, source_uid: str, identity: Identity) -> Obj:
             remove_field(sent, path)
     metadata = sent["metadata"]
     notes = {name: text for name, text in (metadata.pop("annotations", None) or {}).items() if name not in _NODES}
-    digests = "".join(sorted(map(_digest, _said(with_mark(sent, wanted=False)))))
+    digests = "".join(sorted(map(_digest, _stated_paths(with_mark(sent, wanted=False)))))
     metadata["labels"] = {**(metadata.get("labels") or {}), OWNER: mark(source_uid, identity)}
     metadata["annotations"] = notes | {FROM_GIT: ",".join([*sorted(notes), _FIELDS + digests])}
     return sent
@@ -70,12 +70,12 @@ def without_dropped(live: Obj, applied: Obj) -> Obj:
         return _digest(path) in digests or (is_reserved_only(live) and "resources" in path)
 
     rest = deepcopy(live)
-    for path in sorted(filter(is_from_git, _said(live) - _said(applied)), key=len):
+    for path in sorted(filter(is_from_git, _stated_paths(live) - _stated_paths(applied)), key=len):
         remove_field(rest, path)  # a container goes with what others have added to it
     return {"spec": {}} | rest
 
 
-def _said(obj: Obj) -> set[Path]:
+def _stated_paths(obj: Obj) -> set[Path]:
     """Returns the paths of fields, of list items, and of the maps that hold defaults or mean something while they are empty."""
     paths = set()
     for path in fields_of(obj):

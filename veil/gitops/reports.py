@@ -166,7 +166,9 @@ class SyncReport:
         changes = {key: value for key, value in changes.items() if self._status.get(key) != value}
         if changes:
             await self._follow_generation(await self._patch(changes), state)
-        return [_said(condition) for condition in before] != [_said(condition) for condition in new_conditions]
+        return [_compared_fields(condition) for condition in before] != [
+            _compared_fields(condition) for condition in new_conditions
+        ]
 
     async def _follow_generation(self, source: Obj, state: SyncState) -> None:
         """Gives the conditions the generation of ``source``, unless its spec is not the one that was synced.
@@ -218,5 +220,5 @@ def _short(commit: str) -> str:
     return commit[:SHORT_DIGITS]
 
 
-def _said(condition: Obj) -> tuple[object, ...]:
+def _compared_fields(condition: Obj) -> tuple[object, ...]:
     return tuple(condition.get(key) for key in ("type", "status", "reason", "message"))

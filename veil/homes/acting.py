@@ -95,7 +95,7 @@ class ActingHome:
 
     async def sync(self) -> None:
         """Notes which members are unheard and which nodes act. The projection must have caught up with the chain."""
-        now_s, own_before = self._clock.monotonic_s(), self._ours()
+        now_s, own_before = self._clock.monotonic_s(), self._own_namespaces()
         self._note_unheard(now_s)
         acting = {
             namespace_of(row.object_id): self.of(namespace_of(row.object_id))
@@ -103,10 +103,10 @@ class ActingHome:
         }
         unchanged = {namespace: record for namespace, record in self._seen.items() if record.peer == acting.get(namespace)}
         self._seen = {namespace: unchanged.get(namespace, _Acting(peer, now_s)) for namespace, peer in acting.items()}
-        if self._ours() != own_before:
+        if self._own_namespaces() != own_before:
             self._on_change()
 
-    def _ours(self) -> set[NamespaceId]:
+    def _own_namespaces(self) -> set[NamespaceId]:
         return {namespace for namespace, record in self._seen.items() if record.peer == self._mesh.peer_id}
 
     def _note_unheard(self, now_s: float) -> None:

@@ -90,7 +90,7 @@ def _render(parts: Sequence[tuple[str, str]], value: Any, root: Any, pieces: lis
         elif text == "end":
             raise InvalidInput("the template has an {end} without its {range}")
         else:
-            pieces.append(" ".join(_shown(result) for result in values(text, root if text.startswith("$") else value)))
+            pieces.append(" ".join(_value_text(result) for result in values(text, root if text.startswith("$") else value)))
 
 
 def _end(parts: Sequence[tuple[str, str]], at: int) -> int:
@@ -173,7 +173,7 @@ def _unquoted(text: str) -> str:
     return re.sub(r"\\(.)", lambda escape: {"n": "\n", "t": "\t", "r": "\r"}.get(escape[1], escape[1]), inner)
 
 
-def _shown(value: Any) -> str:
+def _value_text(value: Any) -> str:
     if isinstance(value, str):
         return value
     text = json.dumps(value, ensure_ascii=False, sort_keys=True, separators=(",", ":"))

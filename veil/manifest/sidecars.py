@@ -25,15 +25,15 @@ def lasting(template: Mapping[str, Any]) -> list[Any]:
 def differing_resources(init: Mapping[str, Any], template: Mapping[str, Any]) -> list[str]:
     """Returns the resources of which an init container gets another amount than its limit, or no fixed amount."""
     limits, names = (init.get("resources") or {}).get("limits") or {}, []
-    for name, value in _asked(init).items():
-        parse, others = _PARSERS.get(name), [_asked(container).get(name) for container in lasting(template)]
+    for name, value in _requested_resources(init).items():
+        parse, others = _PARSERS.get(name), [_requested_resources(container).get(name) for container in lasting(template)]
         is_same = value in others if parse is None else None not in others and parse(value) == sum(map(parse, others))
         if not is_same and (name in limits or parse is None or None in others):
             names.append(name)
     return names
 
 
-def _asked(container: Mapping[str, Any]) -> dict[str, Any]:
+def _requested_resources(container: Mapping[str, Any]) -> dict[str, Any]:
     resources = container.get("resources") or {}
     return {**(resources.get("requests") or {}), **(resources.get("limits") or {})}
 
@@ -41,9 +41,9 @@ def _asked(container: Mapping[str, Any]) -> dict[str, Any]:
 def larger(init: Mapping[str, Any], template: Mapping[str, Any]) -> list[str]:
     """Returns the resources of which an init container asks for more than it gets, which is what all lasting ones ask for."""
     names = []
-    for name, value in _asked(init).items():
+    for name, value in _requested_resources(init).items():
         parse = _PARSERS.get(name)
-        others = [_asked(container).get(name) for container in lasting(template)]
+        others = [_requested_resources(container).get(name) for container in lasting(template)]
         if parse is not None and None not in others and parse(value) > sum(map(parse, others)):
             names.append(name)
     return names

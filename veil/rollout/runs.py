@@ -65,8 +65,8 @@ def run_of(workload: Obj) -> Run:
 def step(spec: Obj, runs: Collection[Run], *, since_s: float, now_s: float) -> Step:
     """Returns the next step. What was due up to ``since_s`` has been handled already, or is skipped."""
     expired = [
-        *_over(spec.get("successfulJobsHistoryLimit", 3), [run for run in runs if run.succeeded]),
-        *_over(spec.get("failedJobsHistoryLimit", 1), [run for run in runs if run.failed and not run.succeeded]),
+        *_without_newest(spec.get("successfulJobsHistoryLimit", 3), [run for run in runs if run.succeeded]),
+        *_without_newest(spec.get("failedJobsHistoryLimit", 1), [run for run in runs if run.failed and not run.succeeded]),
     ]
     last_s = max([since_s, *(run.due_s for run in runs)])
     due_s = None if spec.get("suspend") else CronSchedule(spec["schedule"], spec.get("timeZone", "")).latest(last_s, now_s)
@@ -78,7 +78,7 @@ def step(spec: Obj, runs: Collection[Run], *, since_s: float, now_s: float) -> S
     return Step(remove=(*expired, *(active if policy == "Replace" else ())), begin_s=due_s)
 
 
-def _over(kept: int, runs: list[Run]) -> list[Run]:
+def _without_newest(kept: int, runs: list[Run]) -> list[Run]:
     """Returns ``runs`` without the newest ``kept`` ones."""
     return sorted(runs, key=lambda run: run.due_s)[: max(0, len(runs) - kept)]
 

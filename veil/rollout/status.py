@@ -95,7 +95,7 @@ def workload_status(workload: Obj, instances: list[Obj], now: str) -> dict[str, 
     counts: dict[str, Any] = {}
     if desired.ends:
         work = tally(workload, instances)
-        verdicts |= (_over(work) if desired.is_over and work.wanted else {}) | _work_verdicts(work)
+        verdicts |= (_ended_conditions(work) if desired.is_over and work.wanted else {}) | _work_verdicts(work)
         if desired.every_node and not desired.is_over:  # only the home node knows whether a further node lacks a replica
             verdicts["Complete"] = replace(verdicts["Complete"], true=False, reason=NOT_ENDED)
         counts = {"active": work.active, "succeeded": work.succeeded, "failed": work.failed}
@@ -136,7 +136,7 @@ def _uncounted_status(workload: Obj, verdict: _Verdict, now: str) -> dict[str, A
     verdicts, desired = dict.fromkeys(CONDITIONS, verdict), desired_of(workload)
     if desired.is_over:
         work = tally(workload, [])
-        verdicts |= _over(work) | _work_verdicts(work)
+        verdicts |= _ended_conditions(work) | _work_verdicts(work)
     return {
         **{key: value for key, value in before.items() if key not in ("conditions", *_COUNTS)},
         "observedGeneration": generation,
@@ -205,7 +205,7 @@ def _done(work: WorkTally) -> str:
     return ALL_SUCCEEDED if work.wanted else SCALED_TO_ZERO
 
 
-def _over(work: WorkTally) -> dict[str, _Verdict]:
+def _ended_conditions(work: WorkTally) -> dict[str, _Verdict]:
     """Returns the conditions that the chain's record gives, whatever has become of the Instances."""
     if not work.failed:
         outcome = "all have succeeded" if work.succeeded >= work.wanted else "enough have succeeded"

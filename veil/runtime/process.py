@@ -275,7 +275,7 @@ class ProcessRuntime:
 
     async def _until_ended(self, id: str) -> None:
         home = self._home(id)
-        await _gone(home)
+        await _wait_for_exit(home)
         self._publish(RuntimeEvent(kind=EventKind.EXITED, id=id, exit_code=_exit_code(home)))
 
     async def _signal_until_gone(self, home: Path, number: int, timeout_s: float) -> bool:
@@ -285,13 +285,13 @@ class ProcessRuntime:
             main.send(number)
         try:
             async with asyncio.timeout(timeout_s):
-                await _gone(home)
+                await _wait_for_exit(home)
         except TimeoutError:
             return False
         return True
 
 
-async def _gone(home: Path) -> None:
+async def _wait_for_exit(home: Path) -> None:
     """Waits for the shim, which ends last. If the shim was killed, waits for the main process that it left behind."""
     for name in ("shim", "main"):
         process = read_record(home / name)

@@ -205,7 +205,7 @@ class CarrierSupervisor:
     def _addresses(self, services: tuple[Service, ...]) -> dict[str, str]:
         """Returns the addresses of ``services``. A replica keeps its own while the service exists, also if it is not ready."""
         changed = differences(self._addressed, services, lambda service: (service.namespace, service.name))
-        wanted = (name for service in changed.values() if service is not None for name in _called(service))
+        wanted = (name for service in changed.values() if service is not None for name in _addressed_names(service))
         self._book.update(wanted, ["/".join(key) for key, service in changed.items() if service is None])
         self._addressed = services
         return self._book.addresses
@@ -272,7 +272,7 @@ def end(directory: Path) -> None:
     proxy.stop(directory)
 
 
-def _called(service: Service) -> Iterator[str]:
+def _addressed_names(service: Service) -> Iterator[str]:
     """Yields the names that need an address: the service's, and those of its replicas."""
     yield (called := f"{service.namespace}/{service.name}")
     yield from (f"{called}/{backend.called}-{ready.replica}" for backend in service.workloads for ready in backend.ready)

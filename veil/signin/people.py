@@ -61,14 +61,14 @@ class People:
 
     async def offer_page(self, redirect_uri: str) -> SignInOffer:
         """Returns the provider's page, which sends the browser on to ``redirect_uri``."""
-        verifier, state = self._word(), self._word()
+        verifier, state = self._random_secret(), self._random_secret()
         parameters = {"redirect_uri": redirect_uri, "state": state, "nonce": _nonce(verifier), **_challenge(verifier)}
         return SignInOffer(await self.provider.page(parameters), verifier, state)
 
     async def offer_code(self, source: str) -> SignInOffer:
         """Returns a device code."""
         self._admit(source)
-        verifier = self._word()
+        verifier = self._random_secret()
         code = await self.provider.device_code(_challenge(verifier))  # Keycloak wants PKCE here too; others ignore it
         return SignInOffer(
             code.page,
@@ -135,7 +135,7 @@ class People:
         if source and not self._admission.admit(source):
             raise Unavailable("too many sign-ins at a time", hint="try again in a minute")
 
-    def _word(self) -> str:
+    def _random_secret(self) -> str:
         return self._random.bytes(SECRET_BYTES).hex()
 
 

@@ -20,11 +20,13 @@ def matches(gpu: Gpu, wish: GpuWish) -> bool:
         least_bytes = parse_bytes(wish.memory or 0)
     except InvalidInput:  # another member's node may have sealed any text
         return False
-    is_model = not wish.model or any(_words(model) in _words(gpu.model) for model in wish.model.split(",") if gpu.model)
+    is_model = not wish.model or any(
+        _spaced_words(model) in _spaced_words(gpu.model) for model in wish.model.split(",") if gpu.model
+    )
     return gpu.vendor == wish.vendor and gpu.memory_bytes >= least_bytes and is_model
 
 
-def _words(name: str) -> str:
+def _spaced_words(name: str) -> str:
     """Returns a name with a space around each word, so that A10 is no part of A100."""
     return f" {' '.join(re.findall('[a-z0-9]+', name.lower()))} "
 

@@ -68,9 +68,9 @@ class Gpus:
     async def sync(self) -> None:
         """Looks at the GPUs, and at which of them containers have. Raises VeilError when the runtime does not answer."""
         async with self._lock:
-            await self._look()
+            await self._refresh()
 
-    async def _look(self) -> None:
+    async def _refresh(self) -> None:
         self.inventory = await asyncio.to_thread(self._find)
         if self.inventory.gpus:
             containers = [container for container in await self._runtime.list() if LABEL_GPUS in container.labels]
@@ -100,7 +100,7 @@ class Gpus:
         Raises Conflict if too few are free, and what ``create`` raises.
         """
         async with self._lock:
-            await self._look()
+            await self._refresh()
             promised = self._promised()
             others = [other for other in self._unmet(promised) if other.holder != request.holder]
             free = {guest: [gpu for gpu in gpus if not self._holder_of(gpu)] for guest, gpus in self._free(promised).items()}
@@ -118,7 +118,7 @@ class Gpus:
     async def may_start(self, id: str) -> bool:
         """Keeps a container's GPUs for its start. False if it has to be made again, because they or their driver have changed."""
         async with self._lock:
-            await self._look()
+            await self._refresh()
             container = await self._runtime.state(id)
             own = _use_of(container)
             digest = _digest([gpu for gpu in self.inventory.gpus if gpu.ids & own.ids])

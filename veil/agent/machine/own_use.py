@@ -30,9 +30,9 @@ class OwnUse:
 
     async def sync(self) -> None:
         """Measures again; a process that has ended meanwhile counts as 0."""
-        self.memory_bytes = max(self.memory_bytes, await asyncio.to_thread(self._look))
+        self.memory_bytes = max(self.memory_bytes, await asyncio.to_thread(self._measure_bytes))
 
-    def _look(self) -> int:
+    def _measure_bytes(self) -> int:
         own = psutil.Process()
         pids = {own.pid, *(child.pid for child in own.children(recursive=True))}
         if self._runtime is not None and (daemon := listener(self._runtime)) is not None:

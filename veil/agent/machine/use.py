@@ -53,9 +53,11 @@ class Measuring:
                 if (key := self._owner(container)) and key.object_id in objects
             ]
             if any(self._is_old(container.id) for container, _ in running):
-                self._samples |= {container.id: sample for container, _ in running if (sample := await self._look(container.id))}
+                self._samples |= {
+                    container.id: sample for container, _ in running if (sample := await self._take_sample(container.id))
+                }
                 await asyncio.sleep(WINDOW_S)
-            samples = {container.id: sample for container, _ in running if (sample := await self._look(container.id))}
+            samples = {container.id: sample for container, _ in running if (sample := await self._take_sample(container.id))}
             before, self._samples = self._samples, samples
             return [
                 _used(key, container.labels[LABEL_CONTAINER], before[container.id], samples[container.id])
@@ -71,7 +73,7 @@ class Measuring:
         sample = self._samples.get(id)
         return sample is None or not WINDOW_S <= self._clock.monotonic_s() - sample.at_s <= WINDOW_MAX_S
 
-    async def _look(self, id: str) -> _Sample | None:
+    async def _take_sample(self, id: str) -> _Sample | None:
         """Returns a container's figures now; None if it has ended meanwhile."""
         try:
             stats = await self._runtime.stats(id)

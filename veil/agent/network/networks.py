@@ -622,7 +622,7 @@ class Networks:
         fixed = {instance for instance in neighbours if (self.home(instance) / FIXED_HOSTS).exists()}
         lines_by_way = {
             on_bridge: {
-                instance: [host_line(record.address, name) for name in _called(record, on_bridge=on_bridge)]
+                instance: [host_line(record.address, name) for name in _host_names(record, on_bridge=on_bridge)]
                 for instance, record in neighbours.items()
                 if not record.uplink and instance not in fixed  # its host name may be that of a service
             }
@@ -635,12 +635,12 @@ class Networks:
             others = {} if reader.uplink else lines_by_way[on_bridge]
             lines = [line for other, other_lines in others.items() if other != instance for line in other_lines]
             lines += [
-                host_line(reader.own_address, *_with_full_name(reader, name)) for name in _called(reader, on_bridge=on_bridge)
+                host_line(reader.own_address, *_with_full_name(reader, name)) for name in _host_names(reader, on_bridge=on_bridge)
             ]
             _rewrite_hosts(self.home(instance), "".join(sorted(lines)).encode(), aliases_first=bool(reader.uplink))
 
 
-def _called(record: _Record, *, on_bridge: bool) -> list[str]:
+def _host_names(record: _Record, *, on_bridge: bool) -> list[str]:
     """Returns the names of an Instance in the hosts file of a reader that is ``on_bridge`` or has a link.
 
     A reader with a link asks its node for workloads' names, which lead to every node. An Instance of an earlier version that

@@ -378,8 +378,8 @@ def _planned(container: Mapping[str, Any], shared: _Shared) -> Planned:
     spec = ContainerSpec(
         id=container_id(desired.key, name),
         image=in_scope(str(container["image"]), desired.namespace, desired.line),
-        command=expanded_words(_words(container.get("command")), variables, as_kubelet=as_kubelet),
-        args=expanded_words(_words(container.get("args")), variables, as_kubelet=as_kubelet),
+        command=expanded_words(_string_list(container.get("command")), variables, as_kubelet=as_kubelet),
+        args=expanded_words(_string_list(container.get("args")), variables, as_kubelet=as_kubelet),
         env=_without_gpus(variables),
         hostname=hostname,
         workdir=str(container.get("workingDir", "")),
@@ -428,7 +428,7 @@ def _last_words_at(container: Mapping[str, Any]) -> str:
     return path
 
 
-def _words(value: Any) -> tuple[str, ...]:
+def _string_list(value: Any) -> tuple[str, ...]:
     if isinstance(value, str):
         raise TypeError("a list of strings is expected, not a single string")
     return tuple(str(word) for word in value or ())

@@ -69,7 +69,7 @@ class PodStatus:
         return str(self.status.get("reason", ""))
 
     @property
-    def _words(self) -> str:
+    def _reason_and_message(self) -> str:
         return ": ".join(filter(None, (self._reason, self.status.get("message"))))
 
     @property
@@ -140,7 +140,7 @@ class PodStatus:
     def _condition(self, kind: str, otherwise: str, *, holds: bool, like: str) -> Obj:
         """Returns a condition with the time of the Instance's condition ``like``. ``otherwise`` is its reason if it is false."""
         detail = {"reason": "" if holds else otherwise} | (
-            {} if holds or self._phase == "Succeeded" else {"message": self._words}
+            {} if holds or self._phase == "Succeeded" else {"message": self._reason_and_message}
         )
         return {"type": kind, "status": str(holds), **detail} | (
             {"lastTransitionTime": since} if (since := self._since(like)) else {}
@@ -185,7 +185,12 @@ class PodStatus:
             return self._terminated(self.status.get("exitCode") or 137 * failed, "Error" if failed else "Completed")
         usual = "PodInitializing" if self._inits else "ContainerCreating"
         has_its_turn = container["name"] in self._incomplete[:1] or self._is_initialised or not self.status.get("containers")
-        return {"waiting": {"reason": _WAITING.get(self._reason, usual) if has_its_turn else usual, "message": self._words}}
+        return {
+            "waiting": {
+                "reason": _WAITING.get(self._reason, usual) if has_its_turn else usual,
+                "message": self._reason_and_message,
+            }
+        }
 
     def _terminated(self, code: int, reason: str) -> Obj:
         """Returns the state of a container that has ended. Its times are bounds: the run lay between them."""

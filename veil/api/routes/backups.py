@@ -29,7 +29,7 @@ class BackupRoutes:
             router.add_post(f"{CLAIM_PATH}/{RESTORE}", self._restore)
             router.add_delete(f"{CLAIM_PATH}/{RESTORE}", self._cancel)
 
-    def _asked(self, request: web.Request) -> tuple[BackupSource, str, str]:
+    def _source_and_claim(self, request: web.Request) -> tuple[BackupSource, str, str]:
         """Returns the source of backups, and the claim's namespace and name.
 
         Raises NotFound for a claim that the caller may not read.
@@ -42,23 +42,23 @@ class BackupRoutes:
         return source, namespace, name
 
     async def _list(self, request: web.Request) -> web.Response:
-        source, namespace, name = self._asked(request)
+        source, namespace, name = self._source_and_claim(request)
         if not reads_secrets(self._backend.of(request).caller, namespace):  # a listing runs restic with the namespace's login
             notes = [NOT_LISTED] if request.query.get("list") else []
             return reply(report_for_guests(source.report(namespace, name)) | {"notes": notes})
         return reply(await source.listed(namespace, name) if request.query.get("list") else source.report(namespace, name))
 
     async def _copy(self, request: web.Request) -> web.Response:
-        source, namespace, name = self._asked(request)
+        source, namespace, name = self._source_and_claim(request)
         return reply(source.copy_now(namespace, name))
 
     async def _restore(self, request: web.Request) -> web.Response:
-        source, namespace, name = self._asked(request)
+        source, namespace, name = self._source_and_claim(request)
         PodSecurity(self._backend.sources.store, self._backend.of(request).caller, namespace).check_claim(name)
         if (confirm := request.query.get("confirm", "false")) not in ("true", "false"):
             raise InvalidInput(f"confirm: {confirm!r} is neither true nor false", hint="write confirm=true, or leave it out")
         return reply(await source.restore(namespace, name, request.query.get("at", ""), confirmed=confirm == "true"))
 
     async def _cancel(self, request: web.Request) -> web.Response:
-        source, namespace, name = self._asked(request)
+        source, namespace, name = self._source_and_claim(request)
         return reply(await source.cancel_restore(namespace, name))

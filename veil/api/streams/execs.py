@@ -65,8 +65,8 @@ async def run(source: ExecSource, instance: Obj, user: str, query: Query) -> Exe
 async def _relay(channels: StreamChannels, session: ExecSession, *, wants_input: bool, closing: asyncio.Event) -> None:
     if not wants_input:
         await session.end_input()
-    input_task = asyncio.ensure_future(_hear(channels, session))
-    output_task = asyncio.ensure_future(_tell(channels, session))
+    input_task = asyncio.ensure_future(_pass_input(channels, session))
+    output_task = asyncio.ensure_future(_send_output(channels, session))
     ending = asyncio.ensure_future(closing.wait())
     work = {input_task, output_task, ending}
     try:
@@ -79,7 +79,7 @@ async def _relay(channels: StreamChannels, session: ExecSession, *, wants_input:
         await cancel_and_wait(*work)
 
 
-async def _hear(channels: StreamChannels, session: ExecSession) -> None:
+async def _pass_input(channels: StreamChannels, session: ExecSession) -> None:
     """Passes the client's input to the session until the client leaves. Raises VeilError."""
     async for channel, data in channels.hear():
         if channel == STDIN and data is None:
@@ -100,7 +100,7 @@ async def _resize(session: ExecSession, text: bytes) -> None:
         await session.resize(columns, rows)
 
 
-async def _tell(channels: StreamChannels, session: ExecSession) -> int:
+async def _send_output(channels: StreamChannels, session: ExecSession) -> int:
     """Sends the session's output until it ends, and returns the exit code."""
     while (piece := await session.read()) is not None:
         await channels.send(*piece)

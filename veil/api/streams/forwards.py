@@ -150,7 +150,7 @@ class _Channels:
             for channel in (2 * index, 2 * index + 1):
                 await self._sender(channel)(port.to_bytes(2, "little"))
         self._tasks = [asyncio.create_task(self._carry(index)) for index in range(len(self._ports))]
-        self._tasks.append(asyncio.create_task(self._hear()))
+        self._tasks.append(asyncio.create_task(self._pass_input()))
         carried = asyncio.ensure_future(asyncio.wait(self._tasks[:-1]))
         await asyncio.wait({carried, self._tasks[-1]}, return_when=asyncio.FIRST_COMPLETED)
         carried.cancel()
@@ -162,9 +162,9 @@ class _Channels:
         try:
             await self._carried[index].run(self._open_port(self._ports[index]))
         except VeilError as error:
-            await self._sender(2 * index + 1)(_said(error))
+            await self._sender(2 * index + 1)(_encode_error(error))
 
-    async def _hear(self) -> None:
+    async def _pass_input(self) -> None:
         async for message in self._socket:
             if message.type is not WSMsgType.BINARY or not message.data:
                 continue
@@ -263,10 +263,10 @@ class _Streams:
         try:
             await carried.run(self._open_port(port))
         except VeilError as error:
-            error_text = _said(error)
+            error_text = _encode_error(error)
         await self._send(spdy.data(errors, error_text, is_last=True) + spdy.data(stream, b"", is_last=True))
 
 
-def _said(error: VeilError) -> bytes:
+def _encode_error(error: VeilError) -> bytes:
     """Returns the error's text, as it is sent to the client."""
     return f"{error.message} ({error.hint})".encode() if error.hint else error.message.encode()

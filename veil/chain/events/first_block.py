@@ -52,14 +52,14 @@ async def _ask(url: str, registry: Address, block: int) -> _Answer | None:
     """Asks one endpoint whether the registry has events before ``block``. Returns None if it does not answer."""
     endpoint = Endpoints([url], registry=registry)
     try:
-        return await _look(endpoint, registry, block)
+        return await _ask_endpoint(endpoint, registry, block)
     except (ChainUnavailable, HeadMismatch):
         return None
     finally:
         await endpoint.close()
 
 
-async def _look(endpoint: Endpoints, registry: Address, block: int) -> _Answer:
+async def _ask_endpoint(endpoint: Endpoints, registry: Address, block: int) -> _Answer:
     newest, before = await reach(endpoint, lambda rpc: _head_before(rpc, registry, block))
     if before is not None and before.rv == 0:
         return _Answer(False, newest)

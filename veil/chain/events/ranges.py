@@ -126,7 +126,7 @@ class Ranges:
         last = int(end.number, 16)
         logs_call = self._logs(after, last, block_hash=end.hash if last == after + 1 else "")
         answer, *others = await self._rpc.batch([logs_call, *self._head_and_mark_calls(end, known)])
-        range_logs = self._found(answer, last - after)
+        range_logs = self._logs_of(answer, last - after)
         return None if range_logs is None else await self._range(end, range_logs, others)
 
     async def _collect_ahead(self, ahead: _Ahead, end: Header, known: int) -> LogRange | None:
@@ -134,7 +134,7 @@ class Ranges:
 
         ``end`` is on the present chain, and the block of the last log must be on it too.
         """
-        range_logs = self._found((await ahead.answer)[0], ahead.last - ahead.after)
+        range_logs = self._logs_of((await ahead.answer)[0], ahead.last - ahead.after)
         if range_logs is None:
             return None
         newest = hex(range_logs[-1].block) if range_logs else end.number
@@ -167,7 +167,7 @@ class Ranges:
         marks = [number for depth in MARK_DEPTHS if (number := int(end.number, 16) - depth) > known]
         return [head_call(self._registry, end.hash), *(("eth_getBlockByNumber", [hex(number), False]) for number in marks)]
 
-    def _found(self, answer: RpcAnswer, blocks: int) -> list[RawLog] | None:
+    def _logs_of(self, answer: RpcAnswer, blocks: int) -> list[RawLog] | None:
         """Returns the registry's logs in a range of ``blocks`` blocks, or None if it was too large.
 
         Sets the next range's size.

@@ -66,7 +66,7 @@ def _decode_call(data: bytes) -> tuple[str, dict[str, str]]:
     name, inputs = _functions().get(data[:4], ("", []))
     try:
         values = abi_decode([collapse_if_tuple(part) for part in inputs], data[4:])
-        return name, {part["name"].strip("_"): _said(value, part) for value, part in zip(values, inputs, strict=True)}
+        return name, {part["name"].strip("_"): _value_text(value, part) for value, part in zip(values, inputs, strict=True)}
     except (DecodingError, IndexError, ValueError, OverflowError, RecursionError):
         return "", {}
 
@@ -100,14 +100,14 @@ def _value(text: str, kind: str) -> Any:
     raise ValueError(f"{text!r} is not a valid {kind}; lists and records are written as the call's data, 0x…")
 
 
-def _said(value: Any, part: dict[str, Any]) -> str:
+def _value_text(value: Any, part: dict[str, Any]) -> str:
     """Returns a value in the form that people know. ``part`` is its entry in the ABI."""
     if isinstance(value, tuple | list):
         if part["type"].endswith("]"):
             element = {**part, "type": part["type"].rpartition("[")[0]}
-            return "[" + ", ".join(_said(inner, element) for inner in value) + "]"
+            return "[" + ", ".join(_value_text(inner, element) for inner in value) + "]"
         fields = zip(value, part["components"], strict=True)
-        return "(" + ", ".join(f"{component['name']}: {_said(inner, component)}" for inner, component in fields) + ")"
+        return "(" + ", ".join(f"{component['name']}: {_value_text(inner, component)}" for inner, component in fields) + ")"
     if part.get("internalType") == "enum NodeStatus":
         return str(NODE_STATUSES[value])
     if part["type"] == "address":

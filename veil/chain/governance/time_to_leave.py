@@ -26,11 +26,12 @@ def too_short(delay_s: int, unbond_period_s: int, resolve_period_s: int) -> str:
     if delay_s > NOTICE_S + unbond_period_s + resolve_period_s:
         return ""
     return (
-        f"an upgrade takes effect after {_said(delay_s)}, so an operator that disagrees cannot leave before it: that takes "
-        f"{_said(NOTICE_S)} to notice, {_said(unbond_period_s)} to unbond and {_said(resolve_period_s)} for a dispute"
+        f"an upgrade takes effect after {_period_text(delay_s)}, so an operator that disagrees cannot leave before it: that "
+        f"takes {_period_text(NOTICE_S)} to notice, {_period_text(unbond_period_s)} to unbond and "
+        f"{_period_text(resolve_period_s)} for a dispute"
     )
 
 
-def _said(period_s: int) -> str:
+def _period_text(period_s: int) -> str:
     days, rest_s = divmod(period_s, DAY_S)
     return f"{period_s:,} s" if rest_s or days < 2 else f"{days} days"

@@ -150,7 +150,7 @@ async def schedule_upgrade(
         code = await deploy_code(chain.sender)
     else:
         await check_code(chain.endpoints, code)
-    return code, await _do(chain, timelock, chain.encode("upgradeToAndCall", code, migration))
+    return code, await _call_or_schedule(chain, timelock, chain.encode("upgradeToAndCall", code, migration))
 
 
 async def execute_upgrade(chain: RegistryChain, code: Address, migration: bytes = b"") -> Operation:
@@ -169,7 +169,7 @@ async def change_role(chain: RegistryChain, role: str, account: Address, *, held
     what = f"{'grant' if held else 'revocation'} of {role} for {account}"
     if execute:
         return await _execute(chain, admin_role, call, what)
-    return await _do(chain, await _timelock_for(chain, admin_role, f"change {role}"), call)
+    return await _call_or_schedule(chain, await _timelock_for(chain, admin_role, f"change {role}"), call)
 
 
 async def change_role_admin(chain: RegistryChain, role: str, admin_role: str, *, execute: bool) -> Operation | None:
@@ -177,7 +177,7 @@ async def change_role_admin(chain: RegistryChain, role: str, admin_role: str, *,
     call = chain.encode("setRoleAdmin", role_id(role), role_id(admin_role))
     if execute:
         return await _execute(chain, ADMIN, call, f"change of the administrator role of {role}")
-    return await _do(chain, await _timelock_for(chain, ADMIN, f"change the administrator role of {role}"), call)
+    return await _call_or_schedule(chain, await _timelock_for(chain, ADMIN, f"change the administrator role of {role}"), call)
 
 
 async def pay_pool(chain: RegistryChain, to: Address, amount_wei: int, *, execute: bool) -> Operation | None:
@@ -185,7 +185,7 @@ async def pay_pool(chain: RegistryChain, to: Address, amount_wei: int, *, execut
     call = chain.encode("payPool", to, amount_wei)
     if execute:
         return await _execute(chain, ADMIN, call, f"payment of {amount_wei} wei to {to}")
-    return await _do(chain, await _timelock_for(chain, ADMIN, "pay out of the pool"), call)
+    return await _call_or_schedule(chain, await _timelock_for(chain, ADMIN, "pay out of the pool"), call)
 
 
 async def unpause(chain: RegistryChain, *, execute: bool) -> Operation | None:
@@ -195,27 +195,31 @@ async def unpause(chain: RegistryChain, *, execute: bool) -> Operation | None:
     call = chain.encode("unpause")
     if execute:
         return await _execute(chain, ADMIN, call, "end of the pause")
-    return await _do(chain, await _timelock_for(chain, ADMIN, "end the pause"), call)
+    return await _call_or_schedule(chain, await _timelock_for(chain, ADMIN, "end the pause"), call)
 
 
 async def change_delay(chain: RegistryChain, delay_s: int, *, execute: bool) -> Operation | None:
     """Changes the timelock's delay, after the present delay. Returns and raises as :func:`change_role`."""
     timelock = await the_timelock(chain)
-    return await _by(chain, timelock, timelock.update_delay(delay_s), f"change of the delay to {delay_s} s", execute)
+    return await _schedule_or_execute(
+        chain, timelock, timelock.update_delay(delay_s), f"change of the delay to {delay_s} s", execute
+    )
 
 
 async def call_by_timelock(chain: RegistryChain, call: bytes, what: str, *, execute: bool) -> Operation | None:
     """Makes the timelock call the registry, as its administrator or an owner. Returns and raises as :func:`change_role`."""
-    return await _by(chain, await the_timelock(chain), ContractCall(chain.registry, call), what, execute)
+    return await _schedule_or_execute(chain, await the_timelock(chain), ContractCall(chain.registry, call), what, execute)
 
 
-async def _by(chain: RegistryChain, timelock: Timelock, call: ContractCall, what: str, execute: bool) -> Operation | None:
+async def _schedule_or_execute(
+    chain: RegistryChain, timelock: Timelock, call: ContractCall, what: str, execute: bool
+) -> Operation | None:
     if execute:
         return await _execute_in(chain, timelock, call, what)
     if sender_of(chain) == timelock.address:  # the call is printed for a vote
         await chain.sender.send(call.to, call.data)
         return None
-    await _may(chain, timelock, "PROPOSER_ROLE")
+    await _check_role(chain, timelock, "PROPOSER_ROLE")
     return await _schedule(chain, timelock, call)
 
 
@@ -240,7 +244,7 @@ async def execute(chain: RegistryChain, name: bytes, near_block: int) -> Operati
 async def cancel(chain: RegistryChain, name: bytes, near_block: int) -> Operation:
     """Cancels the operation that :func:`scheduled` lists under ``name``. Raises NotFound, Forbidden."""
     operation, timelock = _find_operation(await scheduled(chain, near_block), name), await the_timelock(chain)
-    await _may(chain, timelock, "CANCELLER_ROLE")
+    await _check_role(chain, timelock, "CANCELLER_ROLE")
     await chain.call(timelock.address, timelock.cancel(operation))
     return operation
 
@@ -300,11 +304,11 @@ async def _timelock_for(chain: RegistryChain, role: str, what: str) -> Timelock 
             return None
         hint = f"sign as {', '.join(holders)}" if holders else "no account holds it"
         raise Forbidden(f"{account} may not {what}: it does not hold {role}", hint=hint)
-    await _may(chain, timelock, "PROPOSER_ROLE")
+    await _check_role(chain, timelock, "PROPOSER_ROLE")
     return timelock
 
 
-async def _do(chain: RegistryChain, timelock: Timelock | None, call: bytes) -> Operation | None:
+async def _call_or_schedule(chain: RegistryChain, timelock: Timelock | None, call: bytes) -> Operation | None:
     """Makes ``call`` at once, or schedules it in a timelock. Raises Conflict when it is scheduled already."""
     if timelock is None:
         await chain.call(chain.registry, call)
@@ -348,11 +352,11 @@ async def _check_ready(chain: RegistryChain, operation: Operation, what: str) ->
 
 async def _execute_now(chain: RegistryChain, timelock: Timelock, operation: Operation, what: str) -> None:
     await _check_ready(chain, operation, what)
-    await _may(chain, timelock, "EXECUTOR_ROLE")
+    await _check_role(chain, timelock, "EXECUTOR_ROLE")
     await chain.sender.send(timelock.address, timelock.execute(operation))
 
 
-async def _may(chain: RegistryChain, timelock: Timelock, role: str) -> None:
+async def _check_role(chain: RegistryChain, timelock: Timelock, role: str) -> None:
     account = sender_of(chain)
     if account is not None and not await timelock.may(role, account) and not await _council_may(chain, timelock, role):
         raise Forbidden(

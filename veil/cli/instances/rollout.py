@@ -159,7 +159,7 @@ def _follow(client: "BlockingClient", name: str, where: str, timeout_s: float) -
             return
         since = live["metadata"]["resourceVersion"]
         for change in client.watch(WORKLOADS, where, since=since, fields=f"metadata.name={name}", timeout_s=timeout_s):
-            last_state, is_complete = _say(change.object, last_state) if change.type != "DELETED" else _gone(name)
+            last_state, is_complete = _say(change.object, last_state) if change.type != "DELETED" else _raise_deleted(name)
             if is_complete:
                 return
     except DeadlineExceeded as error:
@@ -169,7 +169,7 @@ def _follow(client: "BlockingClient", name: str, where: str, timeout_s: float) -
         ) from error
 
 
-def _gone(name: str) -> tuple[str, bool]:
+def _raise_deleted(name: str) -> tuple[str, bool]:
     from veil.errors import NotFound
 
     raise NotFound(f"workload {name} was deleted meanwhile", hint="apply it again")

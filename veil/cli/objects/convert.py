@@ -36,7 +36,7 @@ def convert(file: Path | None) -> None:
     Ports become a Service of type LoadBalancer, or for UDP a port of the service's node. Networks that separate services or are
     internal become NetworkPolicies. container_name, aliases and links become Services. In all names, _ becomes -.
     """
-    path = _found(file)
+    path = _compose_file(file)
     manifests = converted(path)
     click.echo(printed(manifests), nl=False)
     for manifest in manifests:
@@ -129,7 +129,7 @@ def printed(manifests: "list[Converted]") -> str:
     return "---\n".join(documents)
 
 
-def _found(file: Path | None) -> Path:
+def _compose_file(file: Path | None) -> Path:
     from veil.errors import ConfigInvalid
 
     path = file or next((Path(name) for name in USUAL_NAMES if Path(name).is_file()), None)

@@ -156,12 +156,12 @@ def _print(entries: list[dict[str, str]], output: str) -> None:
     if output == "json":
         click.echo(json.dumps({"signers": entries}, indent=2))
     elif entries:
-        print_fields({entry["name"]: _words(entry) for entry in entries})
+        print_fields({entry["name"]: _signer_text(entry) for entry in entries})
     else:
         click.echo("The policy names no signer: images need no signature.")
 
 
-def _words(signer: dict[str, str]) -> str:
+def _signer_text(signer: dict[str, str]) -> str:
     if "key" in signer:
         return f"key {signer['fingerprint']}"
     repository_note = f", for runs of {signer['repository']}" if "repository" in signer else ""

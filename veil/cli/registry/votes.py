@@ -60,7 +60,7 @@ def propose(
         async with registry(directory, keystore) as chain:
             await check_used(chain.endpoints, *admitted)
             proposal = await votes.propose(chain, first_block(directory), calls, reason, admitted=admitted, expelled=expelled)
-            return _shown(proposal, chain.registry)
+            return _describe_proposal(proposal, chain.registry)
 
     _show(asyncio.run(act()), output)
 
@@ -76,7 +76,10 @@ def proposals(output: str, directory: Path) -> None:
 
         async with registry(directory, None) as chain:
             results = await votes.proposals(chain, first_block(directory))
-            return [{**_shown(proposal, chain.registry), "state": state, "votes": tally} for proposal, state, tally in results]
+            return [
+                {**_describe_proposal(proposal, chain.registry), "state": state, "votes": tally}
+                for proposal, state, tally in results
+            ]
 
     entries = asyncio.run(read())
     if output == "json":
@@ -85,7 +88,7 @@ def proposals(output: str, directory: Path) -> None:
     for number, entry in enumerate(entries):
         if number:
             click.echo()
-        print_fields({**entry, "votes": _said(entry["votes"])})
+        print_fields({**entry, "votes": _votes_text(entry["votes"])})
     if not entries:
         click.echo("nothing was proposed", err=True)
 
@@ -106,7 +109,7 @@ def vote(proposal: "Digest", choice: str, output: str, keystore: Path | str | No
             return await votes.vote(chain, first_block(directory), proposal, choice)
 
     tally = asyncio.run(act())
-    _show({"proposal": proposal.hex(), "votes": tally if output == "json" else _said(tally)}, output)
+    _show({"proposal": proposal.hex(), "votes": tally if output == "json" else _votes_text(tally)}, output)
 
 
 @click.command(short_help="send an accepted proposal to the timelock")
@@ -158,7 +161,7 @@ def governor(code: "Address | None", keystore: Path | str | None, directory: Pat
     )
 
 
-def _shown(proposal: "Proposal", registry_address: str) -> dict[str, Any]:
+def _describe_proposal(proposal: "Proposal", registry_address: str) -> dict[str, Any]:
     from veil.chain.governance.timelock_queue import effects
 
     return {
@@ -170,7 +173,7 @@ def _shown(proposal: "Proposal", registry_address: str) -> dict[str, Any]:
     }
 
 
-def _said(votes: dict[str, int]) -> str:
+def _votes_text(votes: dict[str, int]) -> str:
     return ", ".join(f"{count} {choice}" for choice, count in votes.items())
 
 

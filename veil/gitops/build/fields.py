@@ -27,17 +27,17 @@ def pod_of(value: dict[str, Any]) -> str:
 def matching_paths(value: Any, path: str) -> Iterator[Path]:
     """Yields each place in ``value`` that ``path`` means, with the fields of all items where there is a list on the way."""
     steps = path.split("/", 2) if path.startswith("metadata/annotations/") else path.split("/")
-    yield from _found(value, tuple(steps), ())
+    yield from _paths_below(value, tuple(steps), ())
 
 
-def _found(value: Any, rest: tuple[str, ...], path: Path) -> Iterator[Path]:
+def _paths_below(value: Any, rest: tuple[str, ...], path: Path) -> Iterator[Path]:
     if isinstance(value, list):
         for index, item in enumerate(value):
-            yield from _found(item, rest, (*path, index))
+            yield from _paths_below(item, rest, (*path, index))
     elif not rest:
         yield path
     elif isinstance(value, dict) and value.get(rest[0]) is not None:
-        yield from _found(value[rest[0]], rest[1:], (*path, rest[0]))
+        yield from _paths_below(value[rest[0]], rest[1:], (*path, rest[0]))
 
 
 def at(value: Any, path: Path) -> Any:

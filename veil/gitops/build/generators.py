@@ -56,7 +56,7 @@ def _added(objects: list[BuiltObject], new: BuiltObject, behavior: str) -> list[
     if len(namesakes) != 1:
         others = f"{len(namesakes)} objects have that name" if namesakes else "there is none"
         raise InvalidInput(f"`behavior: {behavior}` needs one {new.kind} {new.name} of resources, and {others}")
-    return [_over(obj, new, behavior) if obj is namesakes[0] else obj for obj in objects]
+    return [_merge_or_replace(obj, new, behavior) if obj is namesakes[0] else obj for obj in objects]
 
 
 def _is_in_namespace_of(obj: BuiltObject, new: BuiltObject) -> bool:
@@ -64,7 +64,7 @@ def _is_in_namespace_of(obj: BuiltObject, new: BuiltObject) -> bool:
     return not (namespace := new.value["metadata"].get("namespace")) or obj.value["metadata"].get("namespace") == namespace
 
 
-def _over(obj: BuiltObject, new: BuiltObject, behavior: str) -> BuiltObject:
+def _merge_or_replace(obj: BuiltObject, new: BuiltObject, behavior: str) -> BuiltObject:
     """Returns ``obj`` with the contents of ``new`` alone, or with both. Its name has a digest if both should have one."""
     if behavior == "merge" and obj.value.get("stringData"):
         raise invalid(obj, ("stringData",), "is lost when a generator merges into this Secret: write data, in base64")

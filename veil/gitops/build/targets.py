@@ -83,7 +83,7 @@ def _by_name(text: str) -> Test:
     return lambda obj: any(fits(name) for name in (obj.name, *obj.names))
 
 
-def _by(text: str, field_of: Callable[[BuiltObject], str]) -> Test:
+def _field_test(text: str, field_of: Callable[[BuiltObject], str]) -> Test:
     fits = _matcher(text)
     return lambda obj: fits(field_of(obj))
 
@@ -94,11 +94,11 @@ def _by_notes(text: str, part: str) -> Test:
 
 
 _TESTS: dict[str, Callable[[str], Test]] = {
-    "group": lambda text: _by(text, lambda obj: str(obj.value["apiVersion"]).rpartition("/")[0]),
-    "version": lambda text: _by(text, lambda obj: str(obj.value["apiVersion"]).rpartition("/")[2]),
-    "kind": lambda text: _by(text, lambda obj: obj.kind),
+    "group": lambda text: _field_test(text, lambda obj: str(obj.value["apiVersion"]).rpartition("/")[0]),
+    "version": lambda text: _field_test(text, lambda obj: str(obj.value["apiVersion"]).rpartition("/")[2]),
+    "kind": lambda text: _field_test(text, lambda obj: obj.kind),
     "name": _by_name,
-    "namespace": lambda text: _by(text, _namespace),
+    "namespace": lambda text: _field_test(text, _namespace),
     "labelSelector": lambda text: _by_notes(text, "labels"),
     "annotationSelector": lambda text: _by_notes(text, "annotations"),
 }

@@ -62,16 +62,16 @@ async def resolve(remote: Remote, ref: Ref, *, session: Requests | None = None, 
         if session is None and remote.parts.scheme == "https":
             session = await stack.enter_async_context(connections(remote.hosts))
         async with _answering(remote, str(ref), deadline_s):
-            if resolved := await _asked(remote, [ref.prefix], session, ref.among):
+            if resolved := await _choose_from_refs(remote, [ref.prefix], session, ref.among):
                 return resolved
-            raise await _asked(remote, ref.near, session, ref.missing)
+            raise await _choose_from_refs(remote, ref.near, session, ref.missing)
 
 
 async def resolve_name(remote: Remote, name: str) -> str:
     """Returns the commit of a full ref, or else of the tag or branch of that name. Raises what :func:`resolve` raises."""
     names = [name] if name == "HEAD" or name.startswith("refs/") else [TAGS + name, BRANCHES + name]
     async with connections(remote.hosts) as session, _answering(remote, name, DEADLINE_S):
-        refs: Refs = await _asked(remote, names, session, lambda refs: refs)
+        refs: Refs = await _choose_from_refs(remote, names, session, lambda refs: refs)
     for full in names:
         if full in refs:
             return refs.get(full + PEELED, refs[full])
@@ -93,7 +93,7 @@ async def _answering(remote: Remote, ref: str, deadline_s: float) -> AsyncIterat
         ) from None
 
 
-async def _asked(remote: Remote, prefixes: Sequence[str], session: Requests | None, choose: Callable[[Refs], T]) -> T:
+async def _choose_from_refs(remote: Remote, prefixes: Sequence[str], session: Requests | None, choose: Callable[[Refs], T]) -> T:
     """Returns what ``choose`` makes of all refs with these prefixes, and perhaps others."""
     match remote.parts.scheme:
         case "https":

@@ -57,10 +57,10 @@ def holds(workload: Obj) -> bool:
 def workload_of(pod: Obj) -> Obj:
     """Returns the Workload that such a Pod stands for."""
     if not isinstance(pod.get("spec"), dict):
-        return OWNER.workload_of(pod, _ours)
+        return OWNER.workload_of(pod, _to_workload_spec)
     metadata = pod.get("metadata")
     template = {"metadata": _of_template(metadata, pod), "spec": pod["spec"]}
-    new, name = OWNER.workload_of({**pod, "spec": {"template": template}}, _ours), dig(metadata, ["name"])
+    new, name = OWNER.workload_of({**pod, "spec": {"template": template}}, _to_workload_spec), dig(metadata, ["name"])
     if not isinstance(name, str) or workload_name(name) == name or not isinstance(new["metadata"].get("annotations"), dict):
         return new
     kept = OWNER.ignored_fields(new)
@@ -136,7 +136,7 @@ def field_paths(part: Any) -> Iterator[str]:
             yield from field_paths(value)
 
 
-def _ours(spec: Obj) -> None:
+def _to_workload_spec(spec: Obj) -> None:
     template = spec.get("template")
     if isinstance(template, dict):
         template["identity"] = OWN_NAME

@@ -66,7 +66,7 @@ def workload_of(job: Obj) -> Obj:
         or annotations.get(EVERY_NODE, "false") in ("false", False)
         or not isinstance(job.get("spec"), dict)
     ):
-        return OWNER.workload_of(job, _ours)
+        return OWNER.workload_of(job, _to_workload_spec)
     others = {name: note for name, note in annotations.items() if name != EVERY_NODE}
     spec = {
         "completions": 1,
@@ -74,10 +74,10 @@ def workload_of(job: Obj) -> Obj:
         **job["spec"],
         "everyNode": annotations[EVERY_NODE] == "true" or annotations[EVERY_NODE],
     }
-    return OWNER.workload_of({**job, "metadata": {**job["metadata"], "annotations": others}, "spec": spec}, _ours)
+    return OWNER.workload_of({**job, "metadata": {**job["metadata"], "annotations": others}, "spec": spec}, _to_workload_spec)
 
 
-def _ours(spec: Obj) -> None:
+def _to_workload_spec(spec: Obj) -> None:
     """Turns the fields of a Job's spec into a Workload's, in place.
 
     Without completions, it gets as many replicas as its parallelism. In such a Job any success means that all its work is done,

@@ -49,7 +49,7 @@ def workload_of(statefulset: Obj) -> Obj:
     claims, retention = (spec.get(TEMPLATES), spec.get(RETENTION)) if isinstance(spec, dict) else (None, None)
 
     def change(spec: Obj) -> None:
-        _ours(spec, claims)
+        _to_workload_spec(spec, claims)
         spec |= _retention_fields(retention)
 
     return OWNER.workload_of(statefulset, change)
@@ -73,7 +73,7 @@ def _retention(spec: Obj, written: object) -> Obj:
     return {RETENTION: {name: "Delete" if is_set else "Retain" for name, is_set in deletes.items()}}
 
 
-def _ours(spec: Obj, claims: object) -> None:
+def _to_workload_spec(spec: Obj, claims: object) -> None:
     spec["ordered"] = True
     policy = spec.pop("podManagementPolicy", "OrderedReady")
     if parallel := _POLICIES.get(policy, policy) if isinstance(policy, str) else policy:

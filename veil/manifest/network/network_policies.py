@@ -127,7 +127,7 @@ class PolicyTable:
             self._workloads.pop(name, None)
             return self._workloads_by_label.put(name, ())
         self._ruled.put(name, encode(RuledWorkload(name=name, peers=self._peers(name))))
-        if (summary := _seen(workload)) == self._workloads.get(name):
+        if (summary := _labels_and_ports(workload)) == self._workloads.get(name):
             return ()
         self._workloads[name], labels = summary, (_EVERY, *text_labels(summary.labels))
         return self._workloads_by_label.put(name, labels) + labels
@@ -149,7 +149,7 @@ class PolicyTable:
         return self._encoded[name]
 
 
-def _seen(workload: Obj) -> _Workload:
+def _labels_and_ports(workload: Obj) -> _Workload:
     return _Workload(
         labels_of(workload),
         {

@@ -32,7 +32,7 @@ def with_node_ports(service: Obj, live: Obj | None, others: Iterable[Obj]) -> Ob
         kept = [_without_node_port(port) if port.get("nodePort") == before.get(_key(port), 0) else port for port in ports]
         return {**service, "spec": {**spec, "ports": kept}}
     taken = {
-        port["nodePort"]: _called(other)
+        port["nodePort"]: _qualified_name(other)
         for other in others
         if not _is_same(other, service)
         for port in _ports(other)
@@ -49,7 +49,9 @@ def with_node_ports(service: Obj, live: Obj | None, others: Iterable[Obj]) -> Ob
         if not port.get("nodePort"):
             port = _without_node_port(port)
             if spec["type"] == "NodePort" and port.get("protocol", "TCP") == "TCP":
-                number = before.get(_key(port)) or _free(f"{_called(service)}:{port.get('port')}", taken.keys() | own_ports)
+                number = before.get(_key(port)) or _free(
+                    f"{_qualified_name(service)}:{port.get('port')}", taken.keys() | own_ports
+                )
                 port["nodePort"] = number
                 own_ports.add(number)
         chosen.append(port)
@@ -84,9 +86,9 @@ def _without_node_port(port: Obj) -> Obj:
     return {name: value for name, value in port.items() if name != "nodePort"}
 
 
-def _called(service: Obj) -> str:
+def _qualified_name(service: Obj) -> str:
     return f"{service['metadata'].get('namespace', '')}/{service['metadata'].get('name', '')}"
 
 
 def _is_same(service: Obj, other: Obj) -> bool:
-    return _called(service) == _called(other)
+    return _qualified_name(service) == _qualified_name(other)

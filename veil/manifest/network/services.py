@@ -138,10 +138,10 @@ def _has_dns_name(workload: Obj) -> bool:
 def _own(name: str, workload: Obj) -> Listed:
     """Returns the name that a workload has by itself."""
     ports, udp_ports = (_own_ports(workload, protocol) for protocol in _PROTOCOLS)
-    return Listed(name, ports, (WorkloadPorts(name, ports, udp_ports),), udp_ports=udp_ports, called=_called(workload))
+    return Listed(name, ports, (WorkloadPorts(name, ports, udp_ports),), udp_ports=udp_ports, called=_named_ports(workload))
 
 
-def _called(workload: Obj) -> tuple[PortCalled, ...]:
+def _named_ports(workload: Obj) -> tuple[PortCalled, ...]:
     return tuple(
         PortCalled(str(port["name"]), protocol, int(port["containerPort"]))
         for protocol in _PROTOCOLS
@@ -165,7 +165,7 @@ def _service_entry(service: Obj, workloads: Mapping[str, Obj], having: LabelInde
             own = {port for name in selected for port in _own_ports(workloads[name], protocol)} - listed
             ports += [{"port": port} for port in sorted(own)]
         names = {named.name for named in named_ports}
-        named_ports += sorted({named for name in selected for named in _called(workloads[name]) if named.name not in names})
+        named_ports += sorted({named for name in selected for named in _named_ports(workloads[name]) if named.name not in names})
     targets = []
     for name in selected:
         tcp, udp = (tuple(_target(port, workloads[name], protocol) for port in wanted[protocol]) for protocol in _PROTOCOLS)

@@ -92,7 +92,7 @@ class Daemon:
             signatory=KeySignatory(identity, ClusterId(setup.cluster)),
             rng=rng,
             clock=clock,
-            on_change=self._tell,
+            on_change=self._report_member,
         )
         self._host.on_connection = self._on_connection
         self._links.on_unreachable = self._heartbeat.unreachable
@@ -209,7 +209,7 @@ class Daemon:
         finally:
             del self._serving[call]
 
-    def _tell(self, member: Member) -> None:
+    def _report_member(self, member: Member) -> None:
         seen = MemberSeen(peer=member.peer, state=member.state, incarnation=member.incarnation, metadata=member.metadata)
         self._news.send_nowait(seen)
 

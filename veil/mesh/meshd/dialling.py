@@ -103,11 +103,11 @@ async def _connect(place: TcpAddress, *, away: bool) -> trio.SocketStream:
                 notice_breaks(stream)
                 return stream
             except OSError as error:
-                reason = f"{place}: {_words(error)}"
+                reason = f"{place}: {_kernel_reason(error)}"
     raise MeshUnavailable(reason)
 
 
-def _words(error: OSError) -> str:
+def _kernel_reason(error: OSError) -> str:
     """Returns the kernel's reason for an error, which trio has wrapped."""
     cause = error.__cause__
     while isinstance(cause, BaseExceptionGroup):

@@ -41,7 +41,7 @@ class Neighbours:
         token = trio.lowlevel.current_trio_token()
 
         def on_discovered(info: Any) -> None:
-            token.run_sync_soon(self._hear, str(info.peer_id), [str(address) for address in info.addrs])
+            token.run_sync_soon(self._report_peer, str(info.peer_id), [str(address) for address in info.addrs])
 
         peerDiscovery.register_peer_discovered_handler(on_discovered)
         try:
@@ -62,7 +62,7 @@ class Neighbours:
             with trio.CancelScope(shield=True):
                 await trio.to_thread.run_sync(discovery.stop)
 
-    def _hear(self, text: str, addresses: Sequence[str]) -> None:
+    def _report_peer(self, text: str, addresses: Sequence[str]) -> None:
         try:
             peer = parse_peer_id(text)
         except ConfigInvalid:

@@ -115,7 +115,7 @@ class Swim:
             return []
         entry.met, entry.direct = True, "heard"
         for signed in frame.claims:
-            self._hear(signed, now_s)
+            self._receive_claim(signed, now_s)
         if frame.kind in ("ack", "nack"):
             self._prober.answered(sender, frame.sequence, frame.kind == "ack", now_s)
         elif frame.kind == "ping":
@@ -201,7 +201,7 @@ class Swim:
 
     # What others say
 
-    def _hear(self, signed: Signed, now_s: float) -> None:
+    def _receive_claim(self, signed: Signed, now_s: float) -> None:
         claim = self.roster.verify_if_new(signed, now_s)
         if claim is None:
             return

@@ -84,7 +84,7 @@ class StandstillWatch:
         while True:
             try:
                 async with asyncio.timeout(STANDSTILL_KEPT_S):
-                    self._standstill = await self._look()
+                    self._standstill = await self._find_standstill()
                 self._checked_s = self._clock.monotonic_s()
             except (VeilError, OSError) as error:
                 self.failure = f"whether the chain stands is not known: {error}"
@@ -105,7 +105,7 @@ class StandstillWatch:
         tip = self._projection.tip()
         return tip.number if tip is not None else 0
 
-    async def _look(self) -> Standstill | None:
+    async def _find_standstill(self) -> Standstill | None:
         if self._light_client is not None:
             return self._ask_seats(self._light_client.majority)
         return await (self._ask_service() if self._has_service else self._ask_endpoint())

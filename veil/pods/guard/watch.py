@@ -53,13 +53,13 @@ class LeaseGuard:
         while True:
             try:
                 async with asyncio.timeout(LOOK_MAX_S):
-                    await self._look()
+                    await self._check_lease()
             except (VeilError, TimeoutError) as error:
                 self._silence.blind()
                 self._say(logging.WARNING, f"the guard cannot do its work: {str(error.__cause__ or error) or 'no answer'}")
             await asyncio.sleep(PERIOD_S)
 
-    async def _look(self) -> None:
+    async def _check_lease(self) -> None:
         lease = await self._namespace.find(LEASES, LEASE_NAME)
         now_s = self._clock.monotonic_s()
         if not self._silence.look(lease, now_s):

@@ -76,7 +76,7 @@ class PodAgent:
         self._assignments = Assignments(on_status)
         self._workloads = InstanceWorkloads(namespace)
         self._queue: WorkQueue[ReplicaKey | None] = WorkQueue(
-            "pod agent", self._look, retry=RetryPauses(most_s=RETRY_MAX_S), parallel=PARALLEL, random=SystemRandom()
+            "pod agent", self._reconcile, retry=RetryPauses(most_s=RETRY_MAX_S), parallel=PARALLEL, random=SystemRandom()
         )
         self._workloads.subscribe(self._queue.add, self._mirrors_changed)
         self._starts = PodStarts(self._workloads, clock, setup)
@@ -161,7 +161,7 @@ class PodAgent:
         volumes = [volume for plan in self._reconciler.plans() for volume in plan.volumes if volume.kind is VolumeKind.CLAIM]
         await prune_claims(self._namespace, kept.besides(volume.source for volume in volumes), self._clock.now_s())
 
-    async def _look(self, key: ReplicaKey | None) -> float | None:
+    async def _reconcile(self, key: ReplicaKey | None) -> float | None:
         """Brings one Instance closer to what is desired (None: finds out which there are). Returns when to look again."""
         if not self._assignments.is_known:
             return None

@@ -109,7 +109,7 @@ class PodNetworks:
                 self._members[desired.key.text] = member
                 dns = await self._put_dns(desired.namespace)
                 await self._put_policy(member, dns)
-            await self._tell()
+            await self._update_gateway()
         except RuntimeUnavailable:
             raise
         except (VeilError, OSError) as error:
@@ -123,18 +123,18 @@ class PodNetworks:
         self._addresses = {
             other: other_address for other, other_address in self._addresses.items() if other_address != address
         } | {key.text: address}
-        await self._tell()
+        await self._update_gateway()
 
     async def remove(self, key: ReplicaKey) -> None:
         """Forgets an Instance whose pods are gone. :meth:`run` deletes its objects. Raises OSError."""
         self._forget({key.text})
-        await self._tell()
+        await self._update_gateway()
 
     async def remove_others(self, keys: Collection[ReplicaKey]) -> None:
         """Forgets all but these Instances, whose addresses are current. Nothing is deleted before the first call."""
         self._staying = {key.text for key in keys}
         self._forget({*self._members, *self._served, *self._addresses} - self._staying)
-        await self._tell()
+        await self._update_gateway()
 
     def notice(self, key: ReplicaKey) -> str:
         """Returns what an Instance's owner should know of its connections; empty for nothing."""
@@ -163,7 +163,7 @@ class PodNetworks:
         if self._staying is None:
             return
         if self._clock.monotonic_s() - self._vouched_s >= TOUCH_S:
-            await self._tell()
+            await self._update_gateway()
             await asyncio.to_thread(self._gateway.vouch)
             self._vouched_s = self._clock.monotonic_s()
         async with self._writing:
@@ -193,7 +193,7 @@ class PodNetworks:
             self._staying -= instances
         self._changed.set()
 
-    async def _tell(self) -> None:
+    async def _update_gateway(self) -> None:
         """Sends the Instances to the gateway if they have changed.
 
         An Instance is sent before it has an address, so that the node asks for its names and policies while its pod starts.

@@ -81,10 +81,10 @@ def _from_secret(text: str, values: SecretValues) -> Obj:
 def words_of(words: Iterable[object], variables: Collection[str], *, as_kubelet: bool = False) -> list[str]:
     """Returns a template's command or arguments for a kubelet that knows ``variables``. Raises ValueError."""
     marks = {name: f"\0{name}\0" for name in variables}
-    return [_word(str(word), marks, as_kubelet) for word in words]
+    return [_kubernetes_argument(str(word), marks, as_kubelet) for word in words]
 
 
-def _word(word: str, marks: Mapping[str, str], as_kubelet: bool) -> str:
+def _kubernetes_argument(word: str, marks: Mapping[str, str], as_kubelet: bool) -> str:
     if "\0" in word:
         raise ValueError("an argument is invalid")
     pieces = expanded(word, marks, as_kubelet=as_kubelet).split("\0")

@@ -119,14 +119,14 @@ def _read(roots: Sequence[Path], name: str) -> list[list[str]]:
 def _content(roots: Sequence[Path], path: PurePosixPath) -> str:
     """Returns the content of a regular file of the image; empty when there is none."""
     for _ in range(MAX_LINKS):
-        entry = next((entry for root in roots if (entry := _look(root, path)) is not None), "")
+        entry = next((entry for root in roots if (entry := _read_in_layer(root, path)) is not None), "")
         if isinstance(entry, str):
             return entry
         path = entry
     return ""
 
 
-def _look(root: Path, path: PurePosixPath) -> str | PurePosixPath | None:
+def _read_in_layer(root: Path, path: PurePosixPath) -> str | PurePosixPath | None:
     """Returns what one layer has at ``path``: a file's content, the path that a link on the way leads to, or None."""
     try:
         directory = os.open(root, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)

@@ -40,9 +40,9 @@ def parse_config(document: Mapping[str, Any], name: str) -> ImageConfig:
         diff_ids=_diff_ids(document, name),
         defaults={
             "User": str(config.get("User") or ""),
-            "Env": [line for line in _words(config, "Env", name) if line.find("=") > 0],
-            "Entrypoint": _words(config, "Entrypoint", name),
-            "Cmd": _words(config, "Cmd", name),
+            "Env": [line for line in _string_list(config, "Env", name) if line.find("=") > 0],
+            "Entrypoint": _string_list(config, "Entrypoint", name),
+            "Cmd": _string_list(config, "Cmd", name),
             "WorkingDir": _absolute(str(config.get("WorkingDir") or "")),
             "StopSignal": str(config.get("StopSignal") or ""),
             "Volumes": _volumes(config, name),
@@ -87,7 +87,7 @@ def _absolute(path: str) -> str:
     return path if path.startswith("/") or not path else f"/{path}"
 
 
-def _words(config: Mapping[str, Any], field: str, name: str) -> list[str]:
+def _string_list(config: Mapping[str, Any], field: str, name: str) -> list[str]:
     """Returns a field that is a list of strings. A single string counts as one word, as it does for Docker."""
     value = config.get(field) or []
     words = [value] if isinstance(value, str) else value

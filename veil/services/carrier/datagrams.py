@@ -332,10 +332,10 @@ class Datagrams(asyncio.DatagramProtocol):
         shared = await self._outgoing.open_at(lookups, target, goal.source, "UDP")
         lane.send = lambda flow, data: write(shared, flow, data)
         lane.end = lambda: shared.writer.write(_END)
-        self._tasks.start(self._hear(lane, shared, heard))
+        self._tasks.start(self._read_answers(lane, shared, heard))
         return lane
 
-    async def _hear(self, lane: _Lane, shared: Stream, heard: Heard) -> None:
+    async def _read_answers(self, lane: _Lane, shared: Stream, heard: Heard) -> None:
         """Reads answers until the connection is free for others, or broken."""
         try:
             await read(shared, heard)

@@ -75,14 +75,14 @@ class GatewayView:
         with contextlib.suppress(OSError):
             if (state := self._file.read()) is not self._state:
                 self._state = state
-                self._look()
+                self._rebuild_lookups()
         return self._lookups
 
     def sync(self) -> None:
         """Checks new routes, and reports. Level-triggered. Raises OSError."""
         if self._is_alone != (is_alone := self._silent_s() > ALONE_S):
             self._is_alone = is_alone
-            self._look()
+            self._rebuild_lookups()
         lookups = self()
         self._checks.sync([route for route in lookups.routes.values() if not route.is_dns])
         here = {served.instance for served in lookups.state.served}
@@ -101,7 +101,7 @@ class GatewayView:
     def _silent_s(self) -> float:
         return age_s(self._directory / VOUCHED, self._now_s())
 
-    def _look(self) -> None:
+    def _rebuild_lookups(self) -> None:
         self._lookups = GatewayLookups(structs.replace(self._state, members=()) if self._is_alone else self._state, self._facts)
 
     def _note(self, asker: ServedInstance, called: str) -> None:

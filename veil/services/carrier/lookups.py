@@ -91,7 +91,7 @@ class Goal(NamedTuple):
 
     @property
     def called(self) -> str:
-        return _called(self.service)
+        return _qualified_name(self.service)
 
     def targets(self, port: int, protocol: Protocol = "TCP") -> list[ReplicaPort]:
         """Returns the ready replicas' ports behind one of the service's ports."""
@@ -154,7 +154,7 @@ class Lookups:
         with_ticket = {space.name for space in state.spaces if space.ticket}
         self._policies = {space.name: policies_of(space.policies) for space in state.spaces}
         self._unheard = {instance.namespace for instance in state.served} - with_ticket
-        self._named_ports = {_called(service): service.called for service in state.services}
+        self._named_ports = {_qualified_name(service): service.called for service in state.services}
         self._confined = {
             instance.address
             for instance in state.served
@@ -222,25 +222,27 @@ class Lookups:
     def host_ports(self) -> dict[int, HostPort]:
         """What each port of this machine leads to. Of two services with the same port, the first by name gets it."""
         own = [
-            (port, HostPort(_called(service), port))
+            (port, HostPort(_qualified_name(service), port))
             for service in self.state.services
             if service.entrance
             for port in service.ports
         ]
-        others = [(at, HostPort(_called(service), port)) for service in self.state.services for at, port in service.node_ports]
+        others = [
+            (at, HostPort(_qualified_name(service), port)) for service in self.state.services for at, port in service.node_ports
+        ]
         return dict(sorted((*own, *others), reverse=True))
 
     def entered(self, at: int, host_port: HostPort, client: str = "") -> Goal | None:
         """Returns where a client at this port wants to go; None when the port leads there no more, or not for this address."""
         if self.host_ports.get(at) != host_port:
             return None
-        service = next(other for other in self.state.services if _called(other) == host_port.service)
+        service = next(other for other in self.state.services if _qualified_name(other) == host_port.service)
         goal = Goal(service, "", ConnectionSource(client=client), self._policies_in(service.namespace), is_inside=False)
         return None if goal.is_barred(host_port.port) else goal
 
     def visited(self, host_port: HostPort) -> Goal | None:
         """Returns where a site leads; None if that is gone, or not open to all: clients' addresses are unknown here."""
-        service = next((other for other in self.state.services if _called(other) == host_port.service), None)
+        service = next((other for other in self.state.services if _qualified_name(other) == host_port.service), None)
         if service is None or not service.hears("TCP", host_port.port):
             return None
         goal = Goal(service, "", ConnectionSource(client=SOMEWHERE), self._policies_in(service.namespace), is_inside=False)
@@ -310,12 +312,12 @@ class Lookups:
         return self._peer_addresses.get(peer)
 
 
-def _called(service: Service) -> str:
+def _qualified_name(service: Service) -> str:
     return f"{service.namespace}/{service.name}"
 
 
 def _goals(state: CarrierState) -> Iterator[tuple[str, Goal]]:
-    services = {_called(service): service for service in state.services}
+    services = {_qualified_name(service): service for service in state.services}
     for called, address in state.addresses.items():
         namespace, name, *replica = called.split("/")
         if (service := services.get(f"{namespace}/{name}")) is not None:

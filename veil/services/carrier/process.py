@@ -74,7 +74,7 @@ class CurrentLookups:
             state = self._file.read()
             if state is not self._state:
                 self._state = state
-                self._look()
+                self._rebuild_lookups()
         return self._lookups
 
     def sync(self) -> None:
@@ -83,9 +83,9 @@ class CurrentLookups:
             self._node_seen_s = self._now()
         if self._is_alone != (is_alone := self._now() - self._node_seen_s > ALONE_S):
             self._is_alone = is_alone
-            self._look()
+            self._rebuild_lookups()
 
-    def _look(self) -> None:
+    def _rebuild_lookups(self) -> None:
         self._lookups = Lookups(structs.replace(self._state, members=()) if self._is_alone else self._state)
 
 

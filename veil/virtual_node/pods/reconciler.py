@@ -101,7 +101,7 @@ class RemotePods:
                 return None
             pause_s = await self._keep_running(pod, remote, draft)
         except VeilError as error:
-            await self._cluster.report(pod, "FailedSync", _words(error))
+            await self._cluster.report(pod, "FailedSync", _error_text(error))
             if ready_s == 0:
                 await self._cut_off_without_veil(pod)
             raise
@@ -178,8 +178,8 @@ class RemotePods:
             wanted["metadata"]["labels"] = pool_labels(pod, self._settings.pool, opened, self._veil.mark)
             remote = await self._veil.create(PODS, wanted)
         except (InvalidInput, Forbidden) as error:
-            draft.refuse(_words(error))
-            await self._cluster.report(pod, "Refused", _words(error))
+            draft.refuse(_error_text(error))
+            await self._cluster.report(pod, "Refused", _error_text(error))
             return
         draft.follow(remote, address=network.address, is_reachable=not network.address)
         message = (
@@ -204,8 +204,8 @@ class RemotePods:
                 added = remote_ephemeral(container, pod, sources, self._settings)
                 draft.follow_ephemeral(await self._veil.add_ephemeral(remote["metadata"]["name"], added))
             except (InvalidInput, Forbidden, LimitExceeded) as error:
-                draft.refuse_ephemeral(container, _words(error))
-                await self._cluster.report(pod, "Refused", f"{container['name']}: {_words(error)}")
+                draft.refuse_ephemeral(container, _error_text(error))
+                await self._cluster.report(pod, "Refused", f"{container['name']}: {_error_text(error)}")
 
     async def _explain(self, pod: Obj, remote: Obj) -> None:
         """Writes Events about what the Pod waits for. Every Pod lacks a host for a moment, which gets no Event."""
@@ -227,7 +227,7 @@ class RemotePods:
             except StandInLost as error:
                 await self._give_up(pod, draft, error.reason, error.message)
             except InvalidInput as error:
-                await self._cluster.report(pod, "NetworkNotReady", _words(error))
+                await self._cluster.report(pod, "NetworkNotReady", _error_text(error))
 
     async def _give_up(self, pod: Obj, draft: StatusDraft, reason: str, message: str) -> None:
         """Notes why the Pod has to fail. Only the next pass stops the remote Pod, so the reason is stored before any deletion."""
@@ -287,5 +287,5 @@ def _grace_s(pod: Obj) -> int:
     return max(1, int(pod["metadata"].get("deletionGracePeriodSeconds", pod["spec"].get("terminationGracePeriodSeconds", 30))))
 
 
-def _words(error: VeilError) -> str:
+def _error_text(error: VeilError) -> str:
     return f"{error.message} ({error.hint})" if error.hint else error.message
