@@ -15,7 +15,7 @@ from veil.fhe.evaluation import installed
 
 @pytest.fixture(autouse=True)
 def _has_everything(monkeypatch: pytest.MonkeyPatch) -> None:
-    for name in ("available", "find_busybox", "find_anvil"):
+    for name in ("why_unavailable", "find_busybox", "find_anvil"):
         monkeypatch.setattr(needed, name, lambda: None)
     monkeypatch.setattr(installed, "lacks_concrete", lambda: False)
 
