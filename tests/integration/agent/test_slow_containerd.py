@@ -38,7 +38,7 @@ async def test_containerd_is_held_at_each_step(machine: Machine, monkeypatch: py
     (key,) = wanted = desired(1)
     with monkeypatch.context() as slow:
         slow.setattr(
-            image_pulls, "again", partial(after_failure, first_s=HELD_DEADLINE_S)
+            image_pulls, "after_failure", partial(after_failure, first_s=HELD_DEADLINE_S)
         )  # the pause after two unfinished pulls
         slow.setattr(ContainerdConnection, "call", slow_call)
         machine.agent.set_desired(wanted)
