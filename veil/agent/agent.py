@@ -81,6 +81,7 @@ class AgentSetup:
     image_policy: ImagePolicy = field(default_factory=EveryImage)
     gpus: Gpus | None = None
     consent: Consent = field(default_factory=Consent)
+    """What the operator lets every namespace share with the machine: its network, ports, processes and shared memory."""
     classes: RuntimeClasses = RUNC_ALONE
     share: Callable[[], Figures | None] = lambda: None
     """Returns what the node lends; None if it lends whatever is free."""
@@ -116,6 +117,8 @@ class Agent:
         self.kept_logs = KeptLogs(self._logs)
         self._volumes = setup.volumes or Volumes(log_dir.with_name("volumes"))
         self._assignments = Assignments(on_status)
+        # The queue holds the Instances to look at; None stands for all. A lane for each namespace keeps a slow one from
+        # delaying the others. Parts that get ``_queue.add`` use it to have an Instance looked at again.
         self._queue: WorkQueue[ReplicaKey | None] = WorkQueue(
             "agent", self._reconcile, lane=lambda key: key and key.namespace_id, random=random or SystemRandom()
         )
@@ -126,16 +129,19 @@ class Agent:
         self._containers = Containers(runtime, setup.node)
         caller = ProbeCalls(runtime, self._address_of)
         self._prober = ContainerProber(caller, AfterStart(runtime, caller, journal.restarts), clock, self._queue.add)
-        plans = self._plans = Plans(setup.node, self._logs.paths, self._volumes, networks, setup.classes, setup.share)
-        self._troubles = Troubles(clock)
+        # A plan is an Instance's template, translated into the containers, volumes and network that it gets on this node.
+        self._plans = Plans(setup.node, self._logs.paths, self._volumes, networks, setup.classes, setup.share)
+        self._troubles = Troubles(clock)  # why the last attempt to run a container failed, and when to try again
         restart_requests = RestartRequests()
-        self.warnings = InstanceWarnings(self._assignments, plans, consent=consent, volumes=self._volumes, networks=networks)
+        self.warnings = InstanceWarnings(
+            self._assignments, self._plans, consent=consent, volumes=self._volumes, networks=networks
+        )
         self._evictions = Evictions(
             runtime,
             clock,
             self._logs.paths,
             self._volumes,
-            plans=self.warnings.plans,
+            plans=self.warnings.plans,  # returns only the plans of Instances that have not ended for good
             images=self._image_gc,
             wake=self._queue.add,
         )
@@ -150,6 +156,7 @@ class Agent:
             troubles=self._troubles,
             datasets=setup.datasets,
         )
+        # The reconciler brings one Instance closer to what is desired, and the executor carries out those steps in the runtime.
         self._executor = Executor(runtime, parts, gpus=setup.gpus or Gpus(runtime), consent=consent)
         self._reconciler = InstanceReconciler(
             parts,
@@ -158,7 +165,7 @@ class Agent:
             executor=self._executor,
             restart_requests=restart_requests,
             evictions=self._evictions,
-            plans=plans,
+            plans=self._plans,
             prober=self._prober,
         )
         self.sessions = InstanceSessions(
@@ -266,7 +273,10 @@ class Agent:
         return self._assignments.details(key)
 
     def words(self) -> dict[ReplicaKey, tuple[str, str]]:
-        """Returns reason and full message of each Instance whose status has a reason, for callers who may read its logs."""
+        """Returns the reason and the full message of each Instance whose status has a reason.
+
+        The full message can quote the runtime's own words, so it is only for callers who may read the Instance's logs.
+        """
         return self._assignments.words()
 
     def _address_of(self, id: str) -> str:
@@ -282,12 +292,15 @@ class Agent:
         An evicted Instance counts only once it restarts, because its images may be what filled the disk.
         """
         images = []
-        for desired in [desired for key, desired in self._assignments.all().items() if not self._evictions.is_paused(key)]:
+        for key, desired in self._assignments.all().items():
+            if self._evictions.is_paused(key):
+                continue
             for kind in ("containers", "initContainers"):
                 listed = desired.spec.get(kind)
                 names = (
                     [str(item.get("image")) for item in listed if isinstance(item, Mapping)] if isinstance(listed, list) else []
                 )
+                # ``line`` is a suffix that tells the namespace from an older one of the same name and another owner.
                 images += [in_scope(name, desired.namespace, desired.line) for name in names]
         return images
 

@@ -1,4 +1,7 @@
-"""Names why something is not done: stable identifiers, shown in conditions and logs. They never carry a figure."""
+"""Names why something is not done: stable identifiers, shown in conditions and logs. They never carry a figure.
+
+``docs/reference/reasons.md`` explains each one. *Anchored* means recorded on the chain.
+"""
 
 # of a replica that waits (conditions)
 NO_NODE_FITS = "NoNodeFits"
@@ -33,32 +36,32 @@ PERMISSION_NEEDED = "PermissionNeeded"
 PLACE_FOUND = "PlaceFound"
 NO_PLACE_FOUND = "NoPlaceFound"
 
-# of a member that withholds
+# of a committee member that withholds its partial decryption of a round's result
 CIRCUIT_UNKNOWN = "CircuitUnknown"
 EPOCH_DIFFERS = "EpochDiffers"
 NOT_COORDINATOR = "NotCoordinator"
 ROUND_EXPIRED = "RoundExpired"
-ROUND_SPENT = "RoundSpent"
-NOT_ANCHORED = "NotAnchored"
-DEMAND_NOT_ANCHORED = "DemandNotAnchored"
+ROUND_SPENT = "RoundSpent"  # a round is good for one decryption, and this one was used or opened differently before
+NOT_ANCHORED = "NotAnchored"  # the member does not see the round's workload, generation or replicas on the chain
+DEMAND_NOT_ANCHORED = "DemandNotAnchored"  # the demand is not the chain's for this workload and key epoch, or is unavailable
 DEMAND_NOT_PROVEN = "DemandNotProven"
 CANDIDATES_WRONG = "CandidatesWrong"
 CANDIDATE_OMITTED = "CandidateOmitted"
 COMMITS_WRONG = "CommitsWrong"
 CIPHERTEXT_REUSED = "CiphertextReused"
 TELEMETRY_MISSING = "TelemetryMissing"
-MEMBERS_WRONG = "MembersWrong"
+MEMBERS_WRONG = "MembersWrong"  # the committee members that the coordinator asked are no valid quorum
 EVALUATION_DIFFERS = "EvaluationDiffers"
-NO_SHARE = "NoShare"
+NO_SHARE = "NoShare"  # the node has no key share of the epoch
 EXCLUSION_UNFOUNDED = "ExclusionUnfounded"
-FORM_OUTDATED = "FormOutdated"
+FORM_OUTDATED = "FormOutdated"  # the cluster's policy requires a newer format of rounds
 
 # of a node that is left out of a round, beside CiphertextReused, TelemetryMissing and BudgetExhausted
 GONE = "Gone"
 REFUSED = "Refused"
-ORGANISATION_SERVED = "OrganisationServed"
-REGION_SERVED = "RegionServed"
-NOT_OWN = "NotOwn"
+ORGANISATION_SERVED = "OrganisationServed"  # its organisation already has as many replicas as the workload's rules allow
+REGION_SERVED = "RegionServed"  # the same for its region
+NOT_OWN = "NotOwn"  # the round asks only the nodes of the workload's own organisation
 NOT_PERMITTED = "NotPermitted"
 
 SPOILT = (TELEMETRY_MISSING, CIPHERTEXT_REUSED, BUDGET_EXHAUSTED)
@@ -66,7 +69,7 @@ SPOILT = (TELEMETRY_MISSING, CIPHERTEXT_REUSED, BUDGET_EXHAUSTED)
 
 # of a candidate that declines
 CAPACITY_SHORT = "CapacityShort"
-OUTGROWN = "Outgrown"
+OUTGROWN = "Outgrown"  # the replica is larger than the place that it was to take over
 KEY_UNAVAILABLE = "KeyUnavailable"
 ALREADY_BOUND = "AlreadyBound"
 RELEASED = "Released"

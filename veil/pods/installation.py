@@ -1,4 +1,8 @@
-"""Checks that the node has its rights and that its guard runs. The node shows the result in its conditions."""
+"""Checks the installation of a Kubernetes member: a node that runs its replicas as pods in a Kubernetes cluster.
+
+The node needs its rights in that cluster, and its *guard*: a Deployment that stops the replicas if the node falls silent, because
+other members then take them over (:mod:`veil.pods.guard`). The node shows the result in its conditions.
+"""
 
 from veil.errors import Forbidden
 from veil.pods.kinds import DEPLOYMENTS

@@ -29,7 +29,11 @@ def put_aside(path: Path) -> None:
 
 
 def keep(path: Path) -> None:
-    """Replaces a link to the guests' file system by the message itself, which then outlives the Instance's folder there."""
+    """Replaces ``path`` by a file with the message, if it is a symbolic link.
+
+    For a guest, another organisation's replica, ``path`` can be a link into its folder on the guests' file system, so that what
+    it writes counts against the lent share. That folder ends with the Instance, and the message has to stay with the kept logs.
+    """
     if path.is_symlink():
         with suppress(OSError), replacing(path) as file:  # a full disk must not keep the Instance from ending
             file.write(read(path))

@@ -29,9 +29,14 @@ INCARNATION_AHEAD_MAX_S = 86_400
 """How far ahead of this member's clock an incarnation may be: skewed clocks pass, the end of the range does not."""
 
 ACCUSERS_MAX = 8
-"""How many accusers are kept for one subject. Beyond that only those of further organisations are, while they matter."""
+"""How many suspicions of one member are kept, and how many declarations of its death.
+
+A full list still accepts an accuser from an organisation that it lacks, until it has DEATH_ACCUSERS_MAX organisations. Otherwise
+one organisation's nodes could fill it, and keep out the others that :meth:`Roster.is_dead` counts.
+"""
 
 DEATH_ACCUSERS_MAX = 3
+"""The most accusers, and the most organisations among them, that it takes to declare a member dead."""
 
 DRAWS = 4
 """How many members are drawn for each one wanted, before all are looked at.
@@ -47,7 +52,7 @@ def accusers_for_death(members: int) -> int:
 
 @dataclass(slots=True, kw_only=True)
 class RosterEntry:
-    """Holds what is known of one other member. ``incarnation`` 0 means that it was never heard of."""
+    """Holds what this member knows of one other member, the peer. ``incarnation`` 0 means that it was never heard of."""
 
     peer: PeerId
     state: PeerState = PeerState.SUSPECT
@@ -55,9 +60,9 @@ class RosterEntry:
     metadata: bytes = b""
     is_small: bool = False
     allowed_s: float = 0.0
-    """When this member heard that it is registered."""
+    """When :meth:`Roster.allow` added the peer. A failed connection counts against a new peer only some time after that."""
     link: Literal["none", "failed", "up", "cut"] = "none"
-    """Its connection to this member: not tried yet, tried in vain, there, or ended and not made again."""
+    """The connection to the peer: not tried yet, tried in vain, there, or ended and not made again."""
     met: bool = False
     """True if it has ever sent anything. A peer that has not read the registry yet ends the connection and says nothing."""
     direct: Literal["heard", "asked", "silent"] = "heard"

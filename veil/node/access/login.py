@@ -25,7 +25,11 @@ MARK_CHARS = 8
 
 
 class NodeLogin:
-    """Implements :class:`veil.console.login.Login`. ``socket``: where the API answers the node's own people."""
+    """Implements :class:`veil.console.login.Login`, whose methods say what they return.
+
+    ``socket`` is where the API answers the operator and the node's users. ``guests`` are people here, not replicas: accounts that
+    sign in with a signature and may only look. Each gets a socket of its own. ``sign_ins`` is None for a node without users.
+    """
 
     def __init__(
         self, *, name: str, token: Secret, socket: Path, guests: GuestAccounts, texts: SigningTexts, sign_ins: SignIns | None
@@ -77,17 +81,24 @@ class NodeLogin:
     async def begin(self, code: str, verifier: str, host: str, source: str) -> tuple[Halves, str]:
         """Completes a sign-in at the provider, and returns the two halves of the session's token, and the user's name.
 
-        The halves make up the whole token, so the console has nothing to keep.
+        The browser keeps one half as a cookie, and the page sends the other as a header. A cookie alone must be worth nothing,
+        because browsers send it to every port of the host (:mod:`veil.console.sessions`). Together the halves make up the whole
+        token, so the console has nothing to keep.
         """
         session = await self._users().people().begin(SignInProof(verifier, code, f"https://{host}/"), source, LASTS_S)
         secret = session.token.removeprefix(SESSION_PREFIX)
         return Halves(secret[: len(secret) // 2], secret[len(secret) // 2 :]), session.user
 
     def visitor(self, halves: Halves, admitted: Visitor | None) -> Visitor | None:
-        token = _join_halves(halves)
-        if admitted is not None:
-            if admitted.config.token is None:
-                return admitted
+        """Returns the person or program behind a request; None if their token is not valid now.
+
+        ``admitted`` is what :meth:`admit` returned for this session, if the session began there.
+        """
+        if admitted is None:  # a session of `begin`: its halves are the token
+            token = _join_halves(halves)
+        elif admitted.config.token is None:  # the operator or a guest, who has no user's token that could end
+            return admitted
+        else:
             token = admitted.config.token.reveal().decode()
         try:
             return self._token_visitor(token)

@@ -1,7 +1,8 @@
 """Estimates what each other organisation can know of this node's free memory, from the rounds that the node has answered.
 
 The node cannot see what a party made of a round. So it assumes an unchanged load, and the party that learns most in the leakage
-meter, ``bench.leakage``.
+meter, ``bench.leakage``. The *reserve* limits what a party can learn: it is a secret amount of room, up to a percentage of the
+node's size, that the node never offers to other organisations (:mod:`veil.node.free_room.secret_reserve`).
 """
 
 import logging
@@ -18,16 +19,21 @@ from veil.types import Clock, Obj, ObjectId, PeerId
 log = logging.getLogger(__name__)
 
 ALL_BITS = 5.4
+"""All that placement can reveal of a node's free memory. Each bit halves the range in which the amount can lie."""
+
 ROUNDS = (1, 2, 24)
+"""The numbers of answered rounds for which KNOWN_BITS has a measurement."""
+
 KNOWN_BITS = {
     0: (3.4, 4.7, 4.9, 5.4),
     5: (3.1, 3.6, 3.7, 3.8),
     10: (2.6, 3.0, 3.1, 3.1),
     20: (2.1, 2.3, 2.4, 2.4),
 }
-"""By the reserve's percent: the bits of free memory that are known after ROUNDS, and last the most that can ever be known.
+"""Maps the reserve's percentage to the bits of free memory that a party knows.
 
-The figures are those of ``python -m bench.leakage --party worst --json``.
+A row has one value for each of ROUNDS, and a fourth for any higher number of rounds: the most that the party can ever know. The
+figures are those of ``python -m bench.leakage --party worst --json``.
 """
 
 OTHERS = "others"
@@ -47,7 +53,11 @@ def known_bits(rounds: int, percent: int) -> float:
 
 
 class Exposure:
-    """Counts the answered rounds of each organisation. ``strangers`` returns the other organisations that own a workload."""
+    """Counts the answered rounds of each organisation.
+
+    ``percent`` is the reserve's percentage. ``strangers`` returns the other organisations that own a workload. ``has_share``
+    returns True while the node lends a fixed share of its machine.
+    """
 
     def __init__(
         self,
@@ -55,7 +65,7 @@ class Exposure:
         clock: Clock,
         percent: int,
         strangers: Callable[[ObjectId], set[str]],
-        has_share: Callable[[], bool] = bool,
+        has_share: Callable[[], bool] = lambda: False,
     ) -> None:
         self._has_share = has_share
         self._counters = counters
@@ -83,7 +93,7 @@ class Exposure:
     def _save(self) -> None:
         try:
             for name, count in list(self._unsaved.items()):
-                self._counters.reserve(name, count)
+                self._counters.reserve(name, count)  # adds ``count`` to the counter; unrelated to the secret reserve
                 del self._unsaved[name]
         except StorageUnavailable as error:
             log.warning("the counts of answered rounds are saved later: %s", error.message)

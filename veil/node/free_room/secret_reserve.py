@@ -1,13 +1,13 @@
 """Draws and keeps the room that a node never offers to other organisations.
 
-A tenant sees every change of the reserve as a change of the offered room, and several draws average out. So the node stores
-amounts, not parts, and follows neither the setting nor its size afterwards. The draw comes from the node's key: a backup from
-before the draw gives the same amounts on a machine of the same size.
+A tenant sees every change of the reserve as a change of the offered room, and several draws average out. So the node draws once
+and stores absolute amounts, not percentages. They stay when the setting or the machine's size changes. The draw comes from the
+node's key: a backup from before the draw gives the same amounts on a machine of the same size.
 
-Rounding in time hides little for its price, so Veil does not do it. A node could offer freed room only once in a period. The
-change from period to period would still show, and so would most starts, because a node must refuse what no longer fits. In
-``python -m bench.leakage --party rounding``, with 3.5 replicas ending in each period, 10.5 % less demand is placed, and 59 % of
-the starts still show at once.
+A node could also hide when its replicas end, by offering freed room only once in a period. That hides little for its price, so
+Veil does not do it. The change from period to period would still show, and so would most starts, because a node must refuse what
+no longer fits. In ``python -m bench.leakage --party rounding``, with 3.5 replicas ending in each period, 10.5 % less demand is
+placed, and 59 % of the starts still show at once.
 """
 
 import hmac
@@ -47,9 +47,10 @@ def draw(key: Secret, percent: int, size: Figures) -> SecretReserve:
         whole: int = getattr(size, resource)
         dropped = max(0, whole.bit_length() - SIZE_BITS)
         most = (whole >> dropped << dropped) * percent // 100
-        # Each bound has a lot of its own. With one lot, the difference of two draws would reveal both.
-        lot = hmac.digest(key.reveal(), f"veil/secret-reserve.1 {resource} {most}".encode(), "sha256")
-        return int.from_bytes(lot) % max(1, most)
+        # The bound ``most`` goes into the hash, so that each bound gets an unrelated random number. If two draws with different
+        # bounds used the same number, their difference would reveal both.
+        random_bytes = hmac.digest(key.reveal(), f"veil/secret-reserve.1 {resource} {most}".encode(), "sha256")
+        return int.from_bytes(random_bytes) % max(1, most)
 
     amounts = {resource: amount(resource) for resource in ("cpu_milli", "memory_bytes", "disk_bytes")}
     return SecretReserve(percent, Figures(**amounts, gpu_count=0))

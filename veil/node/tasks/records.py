@@ -1,6 +1,7 @@
-"""A task is a Workload with Instances like any other, but this node's journal keeps it, not the chain.
+"""Keeps tasks: Pods and Jobs that run in a slot of a task pool. Each is a Workload with Instances, but is not on the chain.
 
-The store only shows it.
+The record that counts is in this node's journal, ``journal.db``, which is never deleted. The store, from which the API serves
+objects, gets a copy so that clients see the task. Changes that clients make to that copy go back to the journal.
 """
 
 from collections.abc import Callable, Sequence
@@ -40,7 +41,7 @@ class TaskRecords:
             store.subscribe(kind, self._on_store_event)
 
     def restore(self) -> None:
-        """Shows what the journal has, and no other task."""
+        """Replaces the tasks in the store by those of the journal."""
         names = self._table.names()
         stored = [obj for kind in ("Instance", "Workload") for obj in self.store.list(kind) if is_task(obj)]
         self._update_store([obj for name in names if not self._is_name_taken(name) for obj in self._table.of(*name)], stored)
@@ -72,7 +73,9 @@ class TaskRecords:
                 or recorded[0]["status"][POOL]["namespaceUID"] != self.namespace_uid(name[0])
             ):
                 self.write([], [*reversed(recorded), *filter(None, [task])])
-            elif task is None:  # the node is reading the chain anew, and has passed an earlier namespace of the name
+            elif task is None:
+                # The node reads the chain again from its start. It has replayed the deletion of an older namespace of the same
+                # name, and that has removed this task from the store too.
                 self._update_store(recorded, [])
             else:
                 recorded_by_name = {name_of(obj): _unversioned(obj) for obj in recorded}
@@ -82,7 +85,9 @@ class TaskRecords:
             self._touched.remove(name)
 
     def _is_name_taken(self, name: Name) -> bool:
-        return self.store.find("Workload", *name) is not self.find(name)
+        """True if a Workload of the chain has this name."""
+        workload = self.store.find("Workload", *name)
+        return workload is not None and not is_task(workload)
 
     def _update_store(self, put: Sequence[Obj], removed: Sequence[Obj]) -> None:
         self._is_writing = True

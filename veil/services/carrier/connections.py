@@ -1,6 +1,10 @@
-"""Connects to the processes of other nodes, asks them for a replica, and keeps the connections for the next program.
+"""Opens the TLS connections over which a program in an Instance here reaches a replica on another node.
 
-A node that cannot be dialled waits for this one, at its own port or at that of a third (:mod:`veil.services.meeting`).
+This node's carrier connects to the other node's carrier, and asks it to pass the connection on to the replica. Idle connections
+stay in a pool for the next program.
+
+A node that cannot be dialled opens connections in advance and keeps them waiting, either at this node's port or at the port of a
+third node that both can reach (:mod:`veil.services.meeting`).
 """
 
 import asyncio
@@ -37,6 +41,9 @@ AWAY_S = 5.0
 
 NO_ANSWER = "its machine does not answer"
 """The log gets this message for each program that has waited for a node in vain."""
+
+_WAITS_HERE = ""
+"""Stands in for the host of a node that keeps its connections waiting at this node's port, so that there is nothing to dial."""
 
 
 class Connections:
@@ -102,7 +109,10 @@ class Connections:
         if address is None:
             raise ConnectionError("its address is not known yet")
         error: Exception = ConnectionError("it has no address")
-        for host in address.hosts or ("",) * bool(address.token):
+        hosts = address.hosts
+        if not hosts and address.token:
+            hosts = (_WAITS_HERE,)
+        for host in hosts:
             try:
                 shared = await self._reach(peer, address, host)
             except (*Failed, TimeoutError) as failure:
@@ -115,7 +125,7 @@ class Connections:
         raise error
 
     async def _reach(self, peer: PeerId, address: ServiceAddress, host: str) -> Stream:
-        if not host:
+        if host == _WAITS_HERE:
             return await stream(await self._meetings.take(peer), self._context)
         connection = await dial(host, address.port)
         if address.token:
