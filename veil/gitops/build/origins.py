@@ -43,9 +43,11 @@ class BuiltObject(Located):
     has_digest: bool = False
     """True if its name will end with a digest of its content."""
     twin: Any = None
-    """Holds the value that a chart gave the second time, if that differs."""
+    """Holds the value of the second *draw*, if that differs: a chart is rendered twice to find its random values."""
     unit: str = ""
+    """Names the Kustomization or release that gave the object, such as ``HelmRelease shop/db``; empty for the source's folder."""
     is_suspended: bool = False
+    """True if the sync leaves the object alone, as when its unit is suspended."""
 
     @classmethod
     def of(cls, located: Located) -> Self:
@@ -64,7 +66,7 @@ class BuiltObject(Located):
         return Origin(self.file, self.line_of(()))
 
     def each_draw(self, change: Callable[[Any], Any]) -> "BuiltObject":
-        """Returns the object with its value and its twin changed alike."""
+        """Returns the object with ``change`` applied to both draws: to ``value``, and to ``twin`` if it has one."""
         return replace(self, value=change(self.value), twin=self.twin and change(self.twin))
 
     def origin(self, path: Path) -> Origin:
@@ -74,6 +76,7 @@ class BuiltObject(Located):
         return self.changed.get(path) or Origin(self.file, self.lines.get(path, 0))
 
     def error(self, path: Path, message: str) -> FieldError:
+        """Returns an error about the part at ``path``, with the field's path, file and line as its author wrote them."""
         path = self.written_at(path)
         file, line = self.origin(path)
         return FieldError(path=path_text(path), message=message, file=file, line=line)
@@ -87,6 +90,8 @@ class BuiltObject(Located):
         """Returns the object as a patch has made it. Its new parts are traced to ``patch``, or else to ``origin``."""
         changed = dict(_traced(value, _Part(self.value, ()), _Part(patch.value, ()) if patch else None, self, patch, origin))
         names = self.names | {self.name}
+        # A patch can move parts, so what ``lines`` and ``typed`` hold by path is out of date. ``changed`` now has the origin of
+        # every part, and ``lines`` keeps only the line at which the object begins.
         return replace(self, value=value, lines={(): self.begins.line}, typed={}, changed=changed, names=names)
 
 

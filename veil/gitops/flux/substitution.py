@@ -33,7 +33,10 @@ class Substitution:
             return [self.applied(item) for item in value]
         if not isinstance(value, str) or (text := self._text(value)) == value:
             return value
-        if yaml.safe_dump(value, allow_unicode=True).startswith(("'", '"')) or text.startswith("#") or " #" in text:
+        # The result stays a string if kustomize would print the value in quotes, or if YAML would cut a comment off it.
+        is_quoted = yaml.safe_dump(value, allow_unicode=True).startswith(("'", '"'))
+        has_comment = text.startswith("#") or " #" in text
+        if is_quoted or has_comment:
             return text
         try:
             return documents(f"value: {text}")[0].value["value"]
@@ -65,7 +68,9 @@ def _changed(value: str, operator: str, argument: str) -> str:
         old, _, new = argument.partition("/")
         pattern = "^" * (operator == "/#") + re.escape(old) + "$" * (operator == "/%")
         return re.sub(pattern, lambda _: new, value, count=0 if operator == "//" else 1)
-    cuts = range(len(value) + 1)[:: 1 if operator in ("#", "%%") else -1]
+    # `#` and `##` remove the shortest and the longest prefix that matches, `%` and `%%` such a suffix. The first cut that matches
+    # wins, so the search runs from the left for the shortest prefix and the longest suffix, and from the right for the others.
+    cuts = range(len(value) + 1) if operator in ("#", "%%") else range(len(value), -1, -1)
     if operator.startswith("#"):
         return next((value[cut:] for cut in cuts if fnmatchcase(value[:cut], argument)), value)
     if operator.startswith("%"):

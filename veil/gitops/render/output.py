@@ -17,7 +17,11 @@ _CLOCK = re.compile(rb"\{\{[^{}]*\bnow\b")
 
 
 def objects_in(printed: bytes, file: str) -> list[BuiltObject]:
-    """Returns the objects. They have no lines, which would be those of the output. ``file`` goes before a template's name."""
+    """Returns the objects in a program's output.
+
+    They have no line numbers, because those would count the output's lines and not a file's. An object's file is ``file``,
+    followed by the template that helm names in a ``# Source:`` comment.
+    """
     objects, template = [], ""
     for text in _SEPARATOR.split(printed):
         if source := _TEMPLATE.search(text):
@@ -33,10 +37,14 @@ def objects_in(printed: bytes, file: str) -> list[BuiltObject]:
 
 
 def rendered_twice(render: Callable[[], list[BuiltObject]], templates: Iterable[bytes]) -> list[BuiltObject]:
-    """Returns the objects, each with a second draw if that differs: see :mod:`veil.gitops.build.random_values`."""
+    """Renders a chart twice to find its random values, and returns the objects of the first result.
+
+    Each result is called a *draw*. An object that differs in the second draw has that value as its ``twin``, for
+    :mod:`veil.gitops.build.random_values`.
+    """
     first = render()
     if any(map(_CLOCK.search, templates)):
-        time.sleep(1 - time.time() % 1)  # or a time stamp would pass for a constant
+        time.sleep(1 - time.time() % 1)  # until the next second, or a time stamp would pass for a constant
     second = render()
     if len(first) != len(second):
         raise InvalidInput("the chart gives other objects each time: set the values that it leaves to chance")
