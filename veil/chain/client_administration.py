@@ -34,6 +34,11 @@ class AdministrationClient:
         """
         return await self._read_newer("organisationOf", NOBODY) is not None
 
+    async def _require_consent_release(self, action: str) -> None:
+        """Raises Conflict if the registry's code is older than the release that brought consent, and ``action`` with it."""
+        if not await self.asks_consent():
+            raise too_old(action)
+
     async def _read_newer(self, function: str, *args: Any) -> Any:
         """Calls a view that never reverts, and returns its value; None if the registry's code is too old to have the view."""
         try:
@@ -135,8 +140,7 @@ class AdministrationClient:
 
     async def reassign_node(self, peer: PeerId, operator: Address) -> None:
         """Replaces a squatter's Pending registration by one for ``operator``, without a proof. Only an administrator may."""
-        if not await self.asks_consent():
-            raise too_old("replace a registration")
+        await self._require_consent_release("replace a registration")
         await self._send("reassignNode", peer, operator)
 
     async def organisation_of(self, account: Address) -> Address:
@@ -144,6 +148,10 @@ class AdministrationClient:
         return _address_or_none(await self._read_newer("organisationOf", account)) or account
 
     async def take_turn(self, shard: Shard) -> int:
+        """Reserves the shard's next free turn: a time in which no other organisation appends to its placement log.
+
+        Returns when the turn begins, in Unix time.
+        """
         receipt = await self._send("takeTurn", shard)
         return int.from_bytes(_log_of(receipt, "TurnTaken").data, "big")
 
@@ -238,13 +246,12 @@ class AdministrationClient:
         return _dispute_of(await self._send("disputeAppend", shard, sequence, accused, evidence, value_wei=bond_wei))
 
     async def dispute_deployment(self, assignment: Digest, *, accused: PeerId, evidence: Digest, bond_wei: int) -> Digest:
-        """Opens a dispute over a note of ``anchor_deployment``, and returns its id."""
+        """Opens a dispute over an assignment that ``anchor_deployment`` has recorded for audits, and returns its id."""
         return _dispute_of(await self._send("disputeDeployment", assignment, accused, evidence, value_wei=bond_wei))
 
     async def add_evidence(self, dispute: Digest, evidence: Digest) -> None:
         """Adds evidence to an open dispute. Any account may, without a bond."""
-        if not await self.asks_consent():
-            raise too_old("add evidence to a dispute")
+        await self._require_consent_release("add evidence to a dispute")
         await self._send("addEvidence", dispute, evidence)
 
     async def resolve_dispute(self, dispute: Digest, *, upheld: bool, slash_wei: int, reason: Digest) -> None:

@@ -1,4 +1,8 @@
-"""Lets organisations vote: one proposes what the timelock is to do, all vote, and what is accepted is scheduled."""
+"""Lets organisations vote: one proposes what the timelock is to do, all vote, and what is accepted is scheduled.
+
+Proposals and the timelock's state are read from events. ``near_block`` is the block at which that search begins: about the one
+that deployed the registry, and no later than the one that deployed the Governor, the contract that counts the votes.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -63,10 +67,12 @@ async def propose(
             f"{account} has no vote, or got it only in the newest block",
             hint="see `veil registry status` for the accounts that have one",
         )
-    for voter, held in [*((address, True) for address in admitted), *((address, False) for address in expelled)]:
-        if bool(await votes.read("getVotes", voter)) is held:
-            raise Conflict(f"{voter} has {'a' if held else 'no'} vote already", hint="there is nothing to propose")
-        calls = [*calls, ContractCall(votes.address, calldata("setVote", voter, held, artifact="VeilVotes"))]
+    changes = [(voter, True) for voter in admitted] + [(voter, False) for voter in expelled]
+    for voter, gets_vote in changes:
+        has_vote = bool(await votes.read("getVotes", voter))
+        if has_vote == gets_vote:
+            raise Conflict(f"{voter} has {'a' if has_vote else 'no'} vote already", hint="there is nothing to propose")
+        calls = [*calls, ContractCall(votes.address, calldata("setVote", voter, gets_vote, artifact="VeilVotes"))]
     for call in calls:
         await _check_call(chain, timelock, call)
     proposal = Proposal(account or NOWHERE, tuple(calls), reason_of(account, reason) if account else reason, 0)

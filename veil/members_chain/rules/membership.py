@@ -24,11 +24,20 @@ class ChainMembership(msgspec.Struct, frozen=True):
     peers: tuple[bytes, ...] = ()
     accounts: tuple[bytes, ...] = ()
     bars: ValidatorBars = ValidatorBars()
+    """The organisations and witnesses that are barred from validating with any key; ``removed`` bars single keys."""
 
     def following(self, registry: "ChainMembership", lost: Iterable[bytes], bars: ValidatorBars) -> "ChainMembership":
-        """Returns the next membership. While the registry names no usable validator, the present ones stay."""
+        """Returns the next membership, from the one that the ``registry`` has after a block.
+
+        ``lost`` has the validators' keys that the block removes for good, and ``bars`` replaces the present bars. A chain without
+        validators could never make another block, so the list never becomes empty.
+        """
         removed = {*self.removed, *lost}
-        validators = set(registry.validators) - removed or set(self.validators) - removed or set(self.validators)
+        validators = set(registry.validators) - removed
+        if not validators:  # the registry names no usable key, so the present ones stay
+            validators = set(self.validators) - removed
+        if not validators:  # all of those are removed too
+            validators = set(self.validators)
         return ChainMembership(_sorted(validators), _sorted(removed), _sorted(registry.peers), _sorted(registry.accounts), bars)
 
     def powers_since(self, before: "ChainMembership") -> list[tuple[bytes, int]]:
