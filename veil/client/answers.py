@@ -81,11 +81,15 @@ def error_of_status(status: Obj, code: int = 0) -> VeilError:
 
 def error_of_class(name: str, message: str, hint: str) -> VeilError:
     """The error whose class is ``name``; a plain one of the house when it is none of its classes."""
-    return (_class_of(name) or VeilError)(message, hint=hint)
+    error_class = _class_of(name) or VeilError  # the base class, for a name that this release does not know
+    return error_class(message, hint=hint)
 
 
 def _class_of(name: str) -> type[VeilError] | None:
-    """ManifestInvalid is made of its fields, so it is none that a name would be enough for."""
+    """Returns VeilError or its subclass called ``name``; None if there is none.
+
+    It never returns ManifestInvalid, whose constructor takes a list of field errors in place of a message.
+    """
     return next((kind for kind in _classes(VeilError) if kind.__name__ == name and kind is not ManifestInvalid), None)
 
 

@@ -47,7 +47,8 @@ def update(installation: Installation, source: Path, services: Sequence[RunningS
 def _stopped(services: Sequence[RunningService]) -> Iterator[None]:
     """Stops the services for the time of the block, and then starts them again.
 
-    The chain stops first: its validator takes a while to withdraw, and the node has to be back within a lease.
+    ``services`` lists the chain's service before the node's, so the node still runs while the validator takes its time to stop.
+    That keeps the node's absence short: once its lease has run out, its replicas are placed again.
     """
     try:
         for service in services:
@@ -85,7 +86,11 @@ def _check(installation: Installation, services: Sequence[RunningService]) -> No
 
 
 def _update_unit_copies(installation: Installation, source: Path) -> list[Path]:
-    """Brings the copies of units up to the new release, and returns those that then equal the package's."""
+    """Updates the copies of Veil's systemd units, and returns those that then equal the package's and so can go.
+
+    A *copy* is a unit file in ``/etc/systemd/system``, with other paths or the operator's edits. systemd uses it in place of the
+    package's file, so it would hide the new release's changes. It becomes the new unit with the same edits.
+    """
     unedited_copies = []
     for unit in units.ALL_UNITS:
         copy, old, new = units.COPIES / unit, installation.prefix / units.SHIPPED / unit, source / units.SHIPPED / unit
@@ -106,5 +111,6 @@ def _update_unit_copies(installation: Installation, source: Path) -> list[Path]:
 def _remove_unit_copies(copies: Sequence[Path]) -> None:
     for copy in copies:
         copy.unlink()
+        # The link that enables the unit still leads to the removed copy.
         if any(link.name == copy.name for link in units.COPIES.glob("*.wants/*")):
             units.systemctl("reenable", "--no-reload", copy.name)

@@ -1,4 +1,7 @@
-"""Checks for `veil doctor` what keeps containers from the machine, as the node found it when it was last started."""
+"""Checks for `veil doctor` how containers are isolated from the machine: runtime classes, user namespaces and AppArmor.
+
+A node tries out user namespaces when it starts, and stores the result in containerd. The check here only reads that result.
+"""
 
 import asyncio
 import os
@@ -38,6 +41,7 @@ _STRANGERS = {
 """Maps each value of VEIL_STRANGERS_AS_ROOT to the result for a machine without user namespaces."""
 
 ANSWER_S = 10.0
+"""How long a runtime may take to print its version."""
 
 
 def findings(directory: Path) -> Iterator[CheckResult]:
@@ -54,9 +58,10 @@ def findings(directory: Path) -> Iterator[CheckResult]:
         if settings.containerd_socket.exists():
             yield CheckResult("containers", Level.WARN, f"not checked: {error.message}", "run this again when containerd answers")
         return
-    if userns_problem is None:
+    if userns_problem is None:  # no node has tried user namespaces yet
         return
-    if userns_problem:
+    if userns_problem:  # says why they do not work, and is empty if they do
+        # "Held back": the container's other limits, such as its reduced capabilities, still apply to that root.
         message = f"root in a container is this machine's root, held back: {userns_problem}"
         yield CheckResult("containers", Level.WARN, message, kernel_advice() or TODO)
         if not only_own_kernels(settings.runtimes, settings.runtime_least):
@@ -83,15 +88,17 @@ def _check_apparmor(*, is_machines_root: bool) -> CheckResult:
 def _check_runtime_class(name: str, runtime: str) -> CheckResult:
     """Checks that the program of the runtime class ``name`` is installed.
 
+    ``runtime`` is empty for runc, the path of a runtime like it, or the name of a containerd shim, as ``io.containerd.kata.v2``.
     A runtime has to print its version. A shim only has to be where containerd looks for it.
     """
     program = runtime or RUNC
-    if runtime and not runtime.startswith("/"):
+    is_shim = bool(runtime) and not runtime.startswith("/")
+    if is_shim:
         program = "containerd-shim-" + runtime.removeprefix("io.containerd.").replace(".", "-")
     path, check = shutil.which(program, path=search_path()), f"runtime class {name}"
     if path is None:
         return CheckResult(check, Level.FAIL, f"{program} is not there", "install it, or remove the class from VEIL_RUNTIMES")
-    if program != (runtime or RUNC):
+    if is_shim:
         return CheckResult(check, Level.OK, f"{program} is there")
     try:
         process = subprocesses.run(

@@ -116,8 +116,11 @@ def withdraw(name: str, what: str, note: str, output: str | None, directory: Pat
         if removed and not output:
             click.echo(f"dataset/{name}: {len(removed)} approval{'s' * (len(removed) > 1)} withdrawn")
         terms = files.read().get(name)
-    if terms is not None and {what, *(entry.program.digest for entry in removed)} & (terms.dataset.images | terms.dataset.owners):
-        raise ConfigInvalid(f"{files.rules} still approves it", hint="remove it there")
+    if terms is not None:  # the file of rules can approve images and owners too, and this command does not edit it
+        withdrawn = {what} | {entry.program.digest for entry in removed}
+        still_approved = terms.dataset.images | terms.dataset.owners
+        if withdrawn & still_approved:
+            raise ConfigInvalid(f"{files.rules} still approves it", hint="remove it there")
     if not removed:
         raise NotFound(f"dataset {name} has no approval of {what}", hint="`veil dataset list` shows the approvals")
     if terms is not None and terms.dataset.signers and not removed[0].owner:
@@ -142,9 +145,10 @@ def record(name: str | None, output: str, directory: Path) -> None:
     from veil.datasets.record_forms import as_csv, as_text, entry_fields
 
     with _files(directory) as files:
+        # An entry without a dataset, such as a damaged line, may concern any of them.
         entries = [entry for entry in files.record.entries() if name is None or entry.dataset in (name, "")]
         if name is not None and not any(entry.dataset for entry in entries):
-            files.terms_of(name)
+            files.terms_of(name)  # raises NotFound for an unknown name; a removed dataset with entries is still shown
     if output == "json":
         click.echo(dump({"events": [entry_fields(entry) for entry in entries]}, output))
     else:
