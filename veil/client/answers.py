@@ -80,8 +80,8 @@ def error_of_status(status: Obj, code: int = 0) -> VeilError:
 
 
 def error_of_class(name: str, message: str, hint: str) -> VeilError:
-    """The error whose class is ``name``; a plain one of the house when it is none of its classes."""
-    error_class = _class_of(name) or VeilError  # the base class, for a name that this release does not know
+    """Returns an error of the class ``name``, or a VeilError if this release has no such class."""
+    error_class = _class_of(name) or VeilError
     return error_class(message, hint=hint)
 
 
