@@ -175,7 +175,9 @@ _CRONJOB_COLUMNS = (
     _AGE,
 )
 CRONJOB = Kind(resource=names.CRONJOBS, stored="CronJob", anchored=True, columns=_CRONJOB_COLUMNS)
-BATCH_CRONJOB = Kind(resource=names.BATCH_CRONJOBS, stored="CronJob", anchored=True, columns=_CRONJOB_COLUMNS, categories=())
+BATCH_CRONJOB = Kind(
+    resource=names.BATCH_CRONJOBS, stored="CronJob", anchored=True, columns=_CRONJOB_COLUMNS, categories=("all",)
+)
 REPLICASET = Kind(
     resource=names.REPLICASETS,
     stored="Revision",
@@ -270,7 +272,7 @@ CORE_SERVICE = Kind(
         Column("Port(s)", "ports:spec.ports", description="its ports; after a colon, the port on home nodes"),
         _AGE,
     ),
-    categories=(),
+    categories=("all",),
 )
 ENDPOINTS = Kind(
     resource=names.ENDPOINTS,

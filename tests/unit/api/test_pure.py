@@ -388,6 +388,12 @@ def test_a_version_that_is_gone_is_expired() -> None:
 # documents
 
 
+def test_kubectl_gets_all_as_veil_does() -> None:
+    resources = [entry for document in discovery.documents().values() for entry in document.get("resources", ())]
+    names = [entry["name"] for entry in resources if "all" in entry.get("categories", ())]
+    assert sorted(names) == ["cronjobs", "horizontalpodautoscalers", "instances", "services", "workloads"]
+
+
 def test_discovery_has_what_clients_wait_for() -> None:
     documents = discovery.documents()
     core = {entry["name"]: entry for entry in documents["/api/v1"]["resources"]}
