@@ -2,6 +2,7 @@
 
 import pytest
 
+from veil.cli.founding.report import cordon_steps
 from veil.founding.report import add_keys, add_survival, empty_report
 from veil.founding.survival import spare_machines, survival, witness_advice
 
@@ -35,3 +36,9 @@ def test_a_restored_member_is_no_spare_until_the_next_keys(abstains_in: int, spa
     add_keys(report, [{"spec": spec, "status": {"phase": "Active"}}], [restored])
     add_survival(report)
     assert report["spareMachines"] == spare
+
+
+def test_a_cordoned_node_has_a_next_step() -> None:
+    (step,) = cordon_steps({"metadata": {"name": "lab"}, "status": {"phase": "Cordoned"}})
+    assert "`veil node uncordon lab`" in step
+    assert cordon_steps({"metadata": {"name": "lab"}, "status": {"phase": "Active"}}) == cordon_steps({}) == []

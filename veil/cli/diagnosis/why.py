@@ -435,11 +435,13 @@ def data_notes(workload: Obj, replica: int, nodes: list[Obj]) -> Iterator[str]:
     for node in nodes if place else ():
         status = node.get("status") or {}
         if is_at(place, parse_peer_id(status["peerID"])):
-            reachable = find_condition(node, "Reachable")
+            name, reachable = node["metadata"]["name"], find_condition(node, "Reachable")
             note = (
                 "" if reachable.get("status") == "True" else f", which is not reached from here ({reachable.get('reason', '')})"
             )
-            yield f"its data is on {node['metadata']['name']}{note}: no other node can run it"
+            yield f"its data is on {name}{note}: no other node can run it"
+            if status.get("phase") == "Cordoned":
+                yield f"{name} is cordoned: the replica starts again after its operator runs `veil node uncordon {name}`"
             return
     if place:
         yield f"its data is on a node that has left (its peer ID ends with {place} in hexadecimal): no other node can run it"

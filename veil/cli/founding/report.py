@@ -66,6 +66,14 @@ async def _add_keys(directory: Path, report: Obj) -> None:
         report["next"].insert(0, f"all members: {standstill['message']}")
     keys_are_due = report["keys"] or len(report["organisations"]) >= report["founders"]
     report["next"] += [f"this node: {message}" for message in unmet(node, (*NEEDED, *OF_KEYS) if keys_are_due else NEEDED)]
+    report["next"] += cordon_steps(node)
+
+
+def cordon_steps(node: Obj) -> list[str]:
+    """Returns the step that puts a cordoned node back into service. It is easily forgotten after a drain."""
+    if (node.get("status") or {}).get("phase") != "Cordoned":
+        return []
+    return [f"you: this node is cordoned, and gets no new replica until `veil node uncordon {node['metadata']['name']}`"]
 
 
 def own_node(nodes: list[Obj]) -> Obj:

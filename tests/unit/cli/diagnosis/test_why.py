@@ -273,6 +273,8 @@ def test_where_the_data_of_a_replica_is_is_said() -> None:
     assert "is on a node that has left" in told[2][0]
     (apart,) = data_notes({"status": {"data": ["apart"]}}, 0, [node])
     assert "are on different nodes" in apart
+    node["status"]["phase"] = "Cordoned"
+    assert "`veil node uncordon n1`" in list(data_notes(workload, 1, [node]))[-1]
 
 
 def test_a_runtime_class_that_no_active_node_offers_is_named() -> None:

@@ -12,9 +12,9 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
         "Or a private rule of its operator forbids it: the terms of `veil lend`, VEIL_ALLOWED_OWNERS, VEIL_STRANGERS_AS_ROOT, "
         "VEIL_NODE_QUOTA, VEIL_NODE_INSTANCES, VEIL_HOURS or, in a Kubernetes cluster, VEIL_REGISTRY_HOSTS. "
         "An image from `veil image load -n` needs a node with containerd.",
-        "Ask the operators whether their rules permit it. If they do: Ask for less, make room, or add a node. Veil retries when "
-        "a replica ends or a node joins, and otherwise about once an hour, because each try costs decryptions. "
-        "On your own node a replica gets only what you do not lend: see `veil lend`.",
+        "A replica must fit into one node's share, or into the part of your own node that you do not lend: `veil lend` shows "
+        "your figures. Ask for less, make room, or add a node, and ask the operators whether their rules permit it. Veil retries "
+        "when a replica ends or a node joins, and otherwise about once an hour, because each try costs decryptions.",
     ),
     "PermissionNeeded": (
         Cause.LEAVE_NEEDED,
@@ -31,9 +31,10 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
     ),
     "DataStays": (
         Cause.NONE_FITS,
-        "Only the node that has its data can run it, and this node is down or full, or a rule of its operator forbids it.",
-        "Start that node, make room on it, or update it. If it is lost, `veil restore` brings a backup to another node. To start "
-        "without the data, delete its PersistentVolumeClaim, apply it again, and run `veil discard` on it.",
+        "Only the node that has its data can run it, and this node is cordoned, down or full, or a rule of its operator "
+        "forbids it.",
+        "Uncordon that node, start it, make room on it, or update it. If it is lost, `veil restore` brings a backup to another "
+        "node. To start without the data, delete its PersistentVolumeClaim, apply it again, and run `veil discard` on it.",
     ),
     "CapacityShort": (
         Cause.NONE_FITS,
