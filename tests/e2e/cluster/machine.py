@@ -10,7 +10,7 @@ from pathlib import Path
 
 import psutil
 
-from tests.first_process import first_process
+from tests.first_process import first_process, runs_its_program
 from veil.runtime.machine.detached import read_record
 from veil.runtime.machine.leftovers import cgroup_roots, remove_cgroups
 from veil.runtime.machine.mounts import unmount_below
@@ -48,17 +48,9 @@ def _tasks(node: Path) -> dict[str, int]:
             except OSError:
                 continue
             first = first_process(pids)
-            if first is not None and file.parent.name != "services" and not _is_prepared(first):
+            if first is not None and file.parent.name != "services" and runs_its_program(first):
                 found[file.parent.name] = first
     return found
-
-
-def _is_prepared(pid: int) -> bool:
-    """Whether that is runc, which has made a container ready and waits for the word to start its program."""
-    try:
-        return Path(f"/proc/{pid}/cmdline").read_bytes().startswith(b"runc")
-    except OSError:
-        return True
 
 
 def _plain(node: Path) -> dict[str, int]:

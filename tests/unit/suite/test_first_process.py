@@ -1,8 +1,11 @@
 """A container's first process is found by its age."""
 
+import os
+import subprocess
+
 import pytest
 
-from tests.first_process import first_process
+from tests.first_process import first_process, runs_its_program
 from veil.runtime.machine.detached import ProcessId
 
 
@@ -11,3 +14,13 @@ def test_a_later_process_with_a_lower_id_is_not_the_first(monkeypatch: pytest.Mo
     monkeypatch.setattr("tests.first_process.identify", processes.get)
     assert first_process([300, 301, 32000]) == 32000
     assert first_process([300]) is None
+
+
+def test_neither_runc_nor_a_process_without_a_command_line_runs_a_program() -> None:
+    assert runs_its_program(os.getpid())
+    with subprocess.Popen(["runc", "-"], executable="cat", stdin=subprocess.PIPE) as process:
+        assert not runs_its_program(process.pid)
+        process.kill()
+        os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOWAIT)
+        assert not runs_its_program(process.pid)
+    assert not runs_its_program(process.pid)
