@@ -319,7 +319,7 @@ async def test_drain_says_what_it_waits_for(served: FakeNode, veil: Veil, monkey
     assert ran.err.splitlines() == [
         "waiting for default/hello-1-0: it waits for its turn",
         "waiting for default/web-1-0: it is stopping",
-        "default/web-1-0 has left",
+        "default/web-1-0 no longer runs here",
         "waiting for default/hello-1-0: it waits for another node to accept it (NoNodeFits)",
     ]
     assert served.writer.cordoned == [("node-1", True)]

@@ -96,13 +96,13 @@ def ask(client: "BlockingClient", node: str, *, force: bool = False) -> dict[str
     return answer
 
 
-def print_changes(left: list[dict[str, Any]], said: dict[str, str]) -> dict[str, str]:
-    """Prints each replica that has left, or whose state differs from ``said``. Returns the present states, for the next call."""
-    states = _described(left)
-    for name in [name for name in said if name not in states]:
-        click.echo(f"{name} has left", err=True)
+def print_changes(remaining: list[dict[str, Any]], last_states: dict[str, str]) -> dict[str, str]:
+    """Prints each replica that has moved or stopped, or whose state has changed. Returns the states, for the next call."""
+    states = _described(remaining)
+    for name in [name for name in last_states if name not in states]:
+        click.echo(f"{name} no longer runs here", err=True)
     for name, text in states.items():
-        if said.get(name) != text:
+        if last_states.get(name) != text:
             click.echo(f"waiting for {text}", err=True)
     return states
 
