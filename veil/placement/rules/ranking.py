@@ -1,18 +1,21 @@
-"""Ranks a shard's coordinators in a term, by rendezvous hashing over the term's members: alike for every reader of the chain.
+"""Chooses each shard's coordinators for a term, by rendezvous hashing. Every reader of the chain gets the same order.
 
-The seed and the members are those of the last block before the term, so that no node can choose them once the term runs and no
-view of who is alive comes in: liveness only lets the next rank act. In a cluster that is younger than a term there is no such
-block yet; then the peers that are Active now are ranked, and any of them may append (readers then agree on what counts, which
-matters more than who acts).
+The seed and the members come from the last block before the term, so no node can choose them once the term runs. The order does
+not depend on which nodes are alive: if a coordinator is silent, the next one acts.
 
-While the chain stands no term ends, and a leaf needs coordinators of two organisations. So with a channel on standby, *reserves*
-then follow the first ranks, until three organisations have one. They sign and stand in, but their appends never count.
+A cluster in its first term has no such block. It ranks the nodes that are Active now, and any of them may append to the log.
+Readers then agree on which appends count, which matters more than which node acts.
+
+While the chain has stopped no term ends, yet each entry of the log needs coordinators of two organisations. So with a channel on
+standby, *reserves* follow the coordinators until three organisations have one. They sign and stand in, but their appends never
+count.
 """
 
 import hashlib
 from collections.abc import Callable
 from functools import lru_cache
 
+from veil.bounded_dict import BoundedDict
 from veil.placement.ports import ClusterView
 from veil.placement.settings import COORDINATORS
 from veil.store.rows import LogRow
@@ -44,9 +47,8 @@ class Ranking:
         self._chain_stands = chain_stands
         self._view = view
         self._cluster = cluster
-        self._coordinators: dict[tuple[Shard, Term], tuple[tuple[PeerId, ...], bytes, tuple[PeerId, ...]]] = {}
-        """A cache of each term's members, seed and coordinators, because every renewal asks and :func:`order` hashes all members.
-        """
+        self._coordinators = BoundedDict[tuple[Shard, Term], tuple[tuple[PeerId, ...], bytes, tuple[PeerId, ...]]](REMEMBERED)
+        """Caches each term's members, seed and coordinators: every renewal asks, and :func:`order` hashes all members."""
 
     def term(self) -> Term:
         """Returns the term of the newest block here."""
@@ -84,8 +86,6 @@ class Ranking:
         members, seed = self._view.term_members(term), self._view.term_seed(term)
         cached = self._coordinators.get((shard, term))
         if cached is None or not members or cached[0] is not members or cached[1] != seed:
-            if len(self._coordinators) >= REMEMBERED:
-                self._coordinators.clear()
             cached = self._coordinators[shard, term] = (members, seed, self.ranks(shard, term)[:COORDINATORS])
         return cached[2]
 

@@ -4,6 +4,8 @@ Docker Hub counts each GET of a manifest against a limit for the node's address,
 time, with the caller's login: what is kept here gives no caller an image that the registry refuses it.
 """
 
+from veil.bounded_dict import BoundedDict
+
 MANIFESTS_MAX = 128
 """How many are kept. Those that were used longest ago go first."""
 
@@ -15,15 +17,13 @@ class KnownManifests:
     """Keeps manifests and indexes with their media types, by their URLs."""
 
     def __init__(self) -> None:
-        self._kept: dict[str, tuple[bytes, str]] = {}
+        self._manifests = BoundedDict[str, tuple[bytes, str]](MANIFESTS_MAX)
 
     def get(self, url: str) -> tuple[bytes, str] | None:
-        if (manifest := self._kept.pop(url, None)) is not None:
-            self._kept[url] = manifest
-        return manifest
+        if url in self._manifests:
+            self._manifests.move_to_end(url)
+        return self._manifests.get(url)
 
     def put(self, url: str, raw: bytes, media_type: str) -> None:
         if len(raw) <= MANIFEST_MAX_BYTES:
-            self._kept[url] = raw, media_type
-        if len(self._kept) > MANIFESTS_MAX:
-            del self._kept[next(iter(self._kept))]
+            self._manifests[url] = raw, media_type
