@@ -1,8 +1,9 @@
-"""Brings the dealers to one attempt, or tells them how their terms differ.
+"""Has the dealers of a key ceremony agree on one attempt, or tells them how their options differ.
 
-Each dealer posts a greeting with its hello, and the digests of the hellos that it has read. It is bound once all greetings list
-exactly the hellos that it has. A greeting that lists this dealer's hello is younger than that hello, so no post of an earlier
-attempt can bind it. Until then any dealer may start afresh, and the others follow.
+A dealer's *hello* has its terms, and commits to its seeds. Its *greeting* has that hello, and the digests of the hellos that it
+has read. A dealer is *bound* to an attempt once all greetings list exactly the hellos that it has read itself. A greeting that
+lists this dealer's hello was written after that hello, so no greeting of an earlier attempt can bind it. Until a dealer is bound,
+any other may start afresh, and it follows.
 
 - The greeting has one name in all ceremonies, and every member may read it. So dealers with different options find each other,
   and each prints what differs. The command fails once all others have read its hello; until then the other greeting may be left
@@ -133,7 +134,7 @@ class DealersMeeting:
         return all(peer in self._greetings and self._digest in self._greetings[peer].seen for peer in self._others)
 
     def _to_blame(self, absent: list[PeerId]) -> list[PeerId]:
-        """Returns those without a greeting, if there are any: the others cannot list all hellos before these come."""
+        """Returns the absent dealers without a greeting, or else all absent ones. Those with one may only be waiting."""
         return [peer for peer in absent if peer not in self._greetings] or absent
 
     def _missing(self, absent: list[PeerId]) -> DealersMissing:

@@ -23,8 +23,7 @@ class ServiceFault(NamedTuple):
 def fault_of(service: Obj, selected: Sequence[Obj], *, open_inside: bool = False) -> ServiceFault | None:
     """Returns the first fault of a Service, given the workloads that it selects.
 
-    ``open_inside`` is true if programs of its namespace
-    reach ports that no container lists; clients from outside never do.
+    ``open_inside`` is true if programs of its namespace reach ports that no container lists; clients from outside never do.
     """
     spec: Obj = service.get("spec") or {}
     if not selected:

@@ -1,4 +1,4 @@
-"""These parts write to the chain, and look after the node's own entry and the objects that it is in charge of."""
+"""Builds the parts that write to the chain: they keep the node's own entry, and the objects that it acts for, up to date."""
 
 from dataclasses import dataclass
 from functools import partial

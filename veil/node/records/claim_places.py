@@ -1,8 +1,8 @@
-"""The acting home node gives replicas their claims, binds these to nodes, and keeps each workload where its claims are.
+"""Creates replicas' volume claims, binds them to nodes, and keeps each workload where its claims are. A home node runs this.
 
-A claim is bound to the node that is to run the first replica that has it. A replica begins only where the chain says that its
-claims are, so two replicas that share a claim cannot begin on different nodes: the second one's node gives its replica away. A
-claim's *place* is how the chain names its node.
+A claim is bound to the node that wins the first replica that uses it. The chain names that node as the claim's *place*. A replica
+starts only at the place of its claims. So if two replicas that share a claim are placed on different nodes, the second one's node
+gives its replica away.
 """
 
 from collections.abc import Callable, Iterable, Iterator

@@ -1,8 +1,10 @@
-"""Decides how long a group waits after it gave its places back. Pure.
+"""Decides how long a group of replicas that start together waits, after a search found places for only some of them. Pure.
 
-A search holds room that others could use, and takes more decisions than an attempt at one replica. So the pause is the longest of
-three: the back-off, the time to pay off the marks that it owes, and a multiple of the time for which it held places. Chance
-lengthens it: two groups that took each other's places try again at different times.
+A search holds room that others could use, and takes more decisions than an attempt at one replica. It also uses up *marks*: a
+mark is the bit that tells one candidate whether it is among the best, and an organisation may ask for only so many an hour.
+
+So the pause is the longest of three: the back-off, the time to pay off the marks that the group owes, and a multiple of the time
+for which it held places. Jitter lengthens it, so two groups that took each other's places try again at different times.
 """
 
 from dataclasses import dataclass

@@ -1,11 +1,13 @@
-"""Limits the decisions that a waiting replica costs. Pure.
+"""Limits how many encrypted decisions a replica costs while it fits nowhere. It is a leaky bucket. Pure.
 
-Each decision that does not place a replica is paid off in a fixed time, and the replica may owe a few. So any day has at most
-``DECISIONS_OWED_MAX`` + ``DECISIONS_PER_DAY`` of them, whatever wakes the replica. Attempts by timer leave some for attempts
-after news of room.
+Each decision that does not place the replica is a debt, which a fixed time pays off, and the replica may owe a few. So a day has
+at most ``DECISIONS_OWED_MAX`` + ``DECISIONS_PER_DAY`` of them, whatever causes the attempts. Attempts by timer cannot use up
+the credit: some is kept for an attempt after news that room has become free.
 
-The first search comes on top. So does one attempt whenever the replica's eligible nodes change, if they are at most 64.
-So do three for a node that is still checking its rules (:mod:`veil.placement.site_refusals`).
+These attempts are not limited here:
+- the first search;
+- one attempt whenever the replica's eligible nodes change, if they are at most 64;
+- three attempts for a node that is still checking its rules (:mod:`veil.placement.site_refusals`).
 """
 
 from dataclasses import dataclass

@@ -26,7 +26,10 @@ class GuestView:
         self._devices = {place: f"{home}{place}" for place in guest_files.make_devices(home)}
 
     def covers(self, directory: Path, spec: Mapping[str, Any], count: int, *, has_gpus: bool) -> tuple[dict[str, str], list[str]]:
-        """Returns the covers and the kept places of a container with ``count`` processors and its own files in ``directory``."""
+        """Returns the source of each cover by its path in the container, and the paths in /sys that the cover leaves visible.
+
+        The container has ``count`` processors. If it cannot share a made-up /sys, it gets its own in ``directory``.
+        """
         linux, covers = spec["linux"], self._proc_covers()
         volumes = [mount["destination"] for mount in spec["mounts"] if "rbind" in mount["options"]]
         volumes = [str(Path(place)) for place in volumes if ".." not in place]
