@@ -111,7 +111,8 @@ def test_durations(api: RealApi) -> None:
         obj = {"apiVersion": "example.org/v1", "kind": "Duration", "metadata": {"name": "a"}, "text": text}
         (cause,) = api.ask("POST", DURATIONS, obj).body["details"]["causes"]
         read = re.search(r": (-?[\d.]+)s$", cause["message"])
-        theirs = pytest.approx(float(read[1]), abs=2e-9, rel=1e-12) if read and float(read[1]) >= 0 else None
+        is_negative = re.match(r"-.*[1-9]", text)  # Veil refuses it also where Go rounds it to zero
+        theirs = pytest.approx(float(read[1]), abs=2e-9, rel=1e-12) if read and not is_negative else None
         # Manifests have the spellings that Flux allows, which are fewer.
         if seconds_or_none(parse_go_duration, text) != theirs or seconds_or_none(parse_duration, text) not in (None, theirs):
             differences.append(f"{text}: {cause['message']}")
