@@ -1,4 +1,4 @@
-"""Gives the site the menu that the manual's index has: a section for each of its headings, with the pages that it links to."""
+"""Gives the site the menu of the manual's index, with a section for each of its headings, and has searches prefer guides."""
 
 import posixpath
 import re
@@ -6,6 +6,9 @@ from pathlib import Path
 from typing import Any
 
 INDEX = "docs/README.md"
+
+GUIDE_BOOST = 4
+"""The reference has many short sections, which would otherwise fill the first screen of results."""
 
 
 def on_config(config: Any) -> None:
@@ -17,6 +20,13 @@ def on_config(config: Any) -> None:
         title, _, text = section.partition("\n")
         menu.append({title: [_entry(sources, page) for page in _linked(INDEX, text)]})
     config["nav"] = menu
+
+
+def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:
+    """MkDocs calls this for each page."""
+    if page.file.src_uri.startswith("docs/how-to/"):
+        page.meta["search"] = {"boost": GUIDE_BOOST}
+    return markdown
 
 
 def _linked(page: str, text: str) -> list[str]:
