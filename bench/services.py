@@ -35,7 +35,7 @@ from veil.agent.plan.network_spec import Network
 from veil.identity import Identity
 from veil.services.state import STATE, Replica, ServedInstance, Service, ServiceAddress, ServiceBackend, Space
 from veil.services.supervisor import CarrierSupervisor
-from veil.services.tickets import give
+from veil.services.tickets import issue_ticket
 from veil.settings.values import USUAL_POD_NETWORK
 from veil.types import ClusterId, Generation, ReplicaKey, namespace_of
 from veil.wire.codec import encode
@@ -119,7 +119,7 @@ def connect(nodes: Sequence[Node]) -> str:
     behind = ServiceBackend(name="server", object_id=server.key.object_id, targets=(PORT,), udp_targets=(PORT,), ready=(replica,))
     space = namespace_of(server.key.object_id)
     for node in nodes:
-        ticket = encode(give(server.identity, CLUSTER, space, node.identity.peer_id, time.time()))
+        ticket = encode(issue_ticket(server.identity, CLUSTER, space, node.identity.peer_id, time.time()))
         node.supervisor.learn(
             cluster=CLUSTER,
             members=[one.identity.peer_id for one in nodes],

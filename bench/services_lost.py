@@ -29,7 +29,7 @@ from bench.services import CLUSTER, DOOR, NAMESPACE, PORT, SUBNET, Node
 from veil.agent.network.firewall import gateway_of
 from veil.services.carrier.connections import NO_ANSWER
 from veil.services.state import LOG, STATE, Replica, Service, ServiceAddress, ServiceBackend, Space
-from veil.services.tickets import give
+from veil.services.tickets import issue_ticket
 from veil.types import ReplicaKey, namespace_of
 from veil.wire.codec import encode
 
@@ -178,7 +178,7 @@ class Lab:
         ready = tuple(Replica(node.identity.peer_id, node.key.generation, node.key.replica) for node in self.servers)
         behind = ServiceBackend(name="server", object_id=self.servers[0].key.object_id, targets=(PORT,), ready=ready)
         for node in self.nodes:
-            ticket = encode(give(home, CLUSTER, space, node.identity.peer_id, time.time()))
+            ticket = encode(issue_ticket(home, CLUSTER, space, node.identity.peer_id, time.time()))
             node.supervisor.learn(
                 cluster=CLUSTER,
                 members=[one.identity.peer_id for one in self.nodes],

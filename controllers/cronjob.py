@@ -70,12 +70,12 @@ class CronJobController:
         Runs that were due before then are skipped, unless the CronJob's status or its runs show when the last one was due.
         """
 
-    def seen(self, cronjob: Obj) -> None:
+    def on_changed(self, cronjob: Obj) -> None:
         """Handles the event that a CronJob exists, and may have changed."""
         self._since_s.setdefault(_key_of(cronjob), self._now_s())
         self.queue.add(_key_of(cronjob))
 
-    def gone(self, cronjob: Obj) -> None:
+    def on_gone(self, cronjob: Obj) -> None:
         """Handles the event that another node acts for a CronJob, or that it is deleted: then the node deletes its runs."""
         self._since_s.pop(_key_of(cronjob), None)
         self.queue.cancel(_key_of(cronjob))
@@ -139,6 +139,6 @@ async def end(memo: kopf.Memo, **_: Any) -> None:
 @kopf.on.event(GROUP, VERSION, CRONJOBS.plural)
 async def cronjob_event(event: kopf.RawEvent, memo: kopf.Memo, **_: Any) -> None:
     if event["type"] == "DELETED":
-        memo.cronjobs.gone(event["object"])
+        memo.cronjobs.on_gone(event["object"])
     else:
-        memo.cronjobs.seen(event["object"])
+        memo.cronjobs.on_changed(event["object"])

@@ -74,7 +74,7 @@ class GitSourceController:
         self._random = random or SystemRandom()
         self._followed: dict[GitSourceName, Followed] = {}
 
-    def seen(self, source: Obj) -> None:
+    def on_changed(self, source: Obj) -> None:
         """Handles the event that a source exists, and may have changed. A sync that is under way for another spec is cancelled.
 
         Metadata counts too: it raises the generation, which the conditions have to follow.
@@ -90,7 +90,7 @@ class GitSourceController:
             self._followed[key] = Followed(facts, backoff)
             self.queue.add(key)
 
-    def gone(self, source: Obj) -> None:
+    def on_gone(self, source: Obj) -> None:
         """Handles the event that nothing is left of a source, or that another node acts for it from now on."""
         self._end(_key_of(source))
         self._syncer.forget(source["metadata"]["uid"])
@@ -188,6 +188,6 @@ async def end(memo: kopf.Memo, **_: Any) -> None:
 async def source_event(event: kopf.RawEvent, memo: kopf.Memo, **_: Any) -> None:
     source: Any = event["object"]
     if event["type"] == "DELETED":
-        _controller(memo).gone(source)
+        _controller(memo).on_gone(source)
     else:
-        _controller(memo).seen(source)
+        _controller(memo).on_changed(source)

@@ -19,7 +19,7 @@ import kopf
 from veil.client.kinds import GROUP, INSTANCES, VERSION, WORKLOADS, Obj, Resource
 from veil.concurrency.work_queue import RetryPauses, WorkQueue
 from veil.errors import AlreadyExists, Conflict, NotFound
-from veil.rollout.instance import desired_of, new_instance, observed_of, seen, settles_s
+from veil.rollout.instance import desired_and_observed, desired_of, new_instance, observed_of, settles_s
 from veil.rollout.names import LABEL_WORKLOAD
 from veil.rollout.plan import is_steady, next_step
 from veil.rollout.state import TERMINATING
@@ -117,7 +117,7 @@ class WorkloadController:
         for key in self._missing_s.keys() - (instances.keys() - workloads.keys()):
             del self._missing_s[key]
         for key, own_instances in instances.items():
-            if key not in workloads or next_step(*seen(workloads[key], own_instances, self._wall_s())):
+            if key not in workloads or next_step(*desired_and_observed(workloads[key], own_instances, self._wall_s())):
                 self.queue.add(key)
 
     async def _look(self, key: WorkloadName | None) -> float | None:
@@ -134,7 +134,7 @@ class WorkloadController:
             return None
         self._missing_s.pop(key, None)
         planned_s = self._wall_s()
-        desired, observed = seen(workload, instances, planned_s)
+        desired, observed = desired_and_observed(workload, instances, planned_s)
         step = next_step(desired, observed)
         uids = {obj["metadata"]["name"]: str(obj["metadata"].get("uid", "")) for obj in instances}
         if is_steady(desired, observed):

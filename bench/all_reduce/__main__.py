@@ -22,7 +22,7 @@ from bench.mesh.wires import Wire, wires
 from bench.services import CLUSTER, DOOR, NAMESPACE, Node, attached, cpu_s, processes, swallow, wait_for
 from veil.services.pod_addresses import block_at
 from veil.services.state import ServiceAddress, Space
-from veil.services.tickets import give
+from veil.services.tickets import issue_ticket
 from veil.settings.values import USUAL_POD_NETWORK
 from veil.wire.codec import encode
 from veil.wire.objects import namespace_id
@@ -53,7 +53,7 @@ def connect(nodes: Sequence[Node]) -> None:
         str(block_at(USUAL_POD_NETWORK, block)): node.identity.peer_id for block, node in enumerate(nodes)
     }
     for node in nodes:
-        ticket = encode(give(home, CLUSTER, space, node.identity.peer_id, time.time()))
+        ticket = encode(issue_ticket(home, CLUSTER, space, node.identity.peer_id, time.time()))
         node.supervisor.learn(
             cluster=CLUSTER,
             members=[member.identity.peer_id for member in nodes],

@@ -75,7 +75,7 @@ def make_node(
     if isinstance(parts.evaluator, FakeEvaluator):
         parts.evaluator.circuits = dict(CIRCUITS)
     liveness = doubles.Liveness(around.gone)
-    liveness.gone = around.gone.__contains__
+    liveness.is_gone = around.gone.__contains__
     local = Local(
         identity=identity,
         cluster=doubles.CLUSTER,

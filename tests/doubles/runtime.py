@@ -351,8 +351,8 @@ class FakeRuntime:
             raise ContainerFailed(f"container {id} is not running", hint="start it first")
         return self.machine.usage.get(id, Stats(cpu_seconds=0.01, memory_bytes=1 << 20, pids=1))
 
-    async def written(self, id: str) -> int:
-        self.machine.enter("written", id)
+    async def written_bytes(self, id: str) -> int:
+        self.machine.enter("written_bytes", id)
         self._record(id)
         return self.machine.written.get(id, 0)
 

@@ -23,7 +23,7 @@ from veil.pods.network.networks import PodNetworks
 from veil.services.gateway_supervisor import GatewaySupervisor
 from veil.services.state import STATE, Replica, Service, ServiceAddress, ServiceBackend, Space
 from veil.services.supervisor import CarrierSupervisor
-from veil.services.tickets import give
+from veil.services.tickets import issue_ticket
 from veil.settings.groups import KubernetesSettings
 from veil.settings.values import Destination
 from veil.types import ClusterId, Generation, Obj, PeerId, ReplicaKey, Secret, SystemClock
@@ -101,7 +101,7 @@ class ToldNode:
         self, services: Sequence[Service], peers: Sequence[ServiceAddress] = (), policies: Mapping[str, bytes] | None = None
     ) -> None:
         ids = {one.namespace: object_id(one.namespace, "")[:16] for one in services}
-        tickets = {name: encode(give(HOME, CLUSTER, of, self.identity.peer_id, time.time())) for name, of in ids.items()}
+        tickets = {name: encode(issue_ticket(HOME, CLUSTER, of, self.identity.peer_id, time.time())) for name, of in ids.items()}
         self.supervisor.learn(
             cluster=CLUSTER,
             members=[PeerId(one.peer) for one in peers],

@@ -122,7 +122,7 @@ async def test_the_offer_follows_the_quota_and_the_instances(given: GivenNamespa
     await eventually("the complaint", lambda: "ResourceQuota" in member.keeper.problem)
     give_quota(given)
     await member.offers(QUOTA)
-    assert (member.capacity.total(), len(member.capacity.survey.held()), member.keeper.problem) == (QUOTA, 1, "")
+    assert (member.capacity.total(), len(member.capacity.survey.held_by_machine()), member.keeper.problem) == (QUOTA, 1, "")
 
     await member.start(replace(NOTHING, cpu_milli=300))
     assert member.capacity.free().cpu_milli == 700
@@ -173,7 +173,7 @@ async def test_a_cordoned_machine_is_not_offered_again_and_can_be_drained(
     try:
         given.kubectl("cordon", first)
         await member.start(replace(NOTHING, cpu_milli=500))
-        await eventually("the placeholders' end", lambda: first not in member.capacity.survey.held())
+        await eventually("the placeholders' end", lambda: first not in member.capacity.survey.held_by_machine())
         await member.namespace.delete(PODS, KEY.text)
         member.capacity.release(KEY)
         assert member.capacity.free().cpu_milli == 0

@@ -66,7 +66,9 @@ class Access:
             parties.add(Party.VIEWER)
         return frozenset(parties)
 
-    def told(self, request: str, peer: PeerId, namespace: NamespaceId, also: Collection[Party] = ()) -> frozenset[Content]:
+    def readable_contents(
+        self, request: str, peer: PeerId, namespace: NamespaceId, also: Collection[Party] = ()
+    ) -> frozenset[Content]:
         """Returns the contents that the answer to a ``request`` about the namespace may reveal to ``peer``.
 
         ``also`` has further parties that the caller knows ``peer`` to be. They count only for a member.
@@ -77,7 +79,7 @@ class Access:
 
     def check(self, request: str, peer: PeerId, namespace: NamespaceId) -> None:
         """Raises Forbidden if ``peer`` may read nothing of the answer to ``request``."""
-        if not self.told(request, peer, namespace):
+        if not self.readable_contents(request, peer, namespace):
             content = next(iter(REQUESTS[request]))
             readers = [party for party in Party if READERS[content][party] is Extent.ALL]
             hint = _ASK_A_HOME + (_OR_VIEW if Party.VIEWER in readers else "")

@@ -230,7 +230,7 @@ class Agent:
 
     def review_datasets(self) -> None:
         """Looks at once at the Instances with datasets, because their rules have changed."""
-        for key in [key for key, plan in self._plans.made().items() if plan.datasets]:
+        for key in [key for key, plan in self._plans.current().items() if plan.datasets]:
             self._troubles.forget(key)
             self._queue.add(key)
 

@@ -119,7 +119,7 @@ class Plans:
             cached = self._made[desired.key] = (desired, self._make(desired))
         return cached[1]
 
-    def made(self) -> dict[ReplicaKey, InstancePlan]:
+    def current(self) -> dict[ReplicaKey, InstancePlan]:
         """Returns the present plans, by Instance, with their ephemeral containers."""
         return {key: self.with_ephemeral(key, plan) for key, (_, plan) in self._made.items()}
 

@@ -198,7 +198,7 @@ class Executor:
         await self._provide_pause(key, planned.spec)
         await self._put_log_aside(key, action)
         self._remember_start(key, action)
-        async with self._starts.taken(key.namespace_id, at_most_s=START_MAX_S):
+        async with self._starts.hold(key.namespace_id, at_most_s=START_MAX_S):
             await self._containers.start(action.id)
         self._troubles.over(key, planned.name)
         return True
@@ -215,7 +215,7 @@ class Executor:
             places = (folder.container(PAUSE), folder.layer(PAUSE)) if folder else (self._volumes.home(key.text), None)
             await self._create(key, await asyncio.to_thread(pause_for, joining, *places))
         if not is_running(pause):
-            async with self._starts.taken(key.namespace_id, at_most_s=START_MAX_S):
+            async with self._starts.hold(key.namespace_id, at_most_s=START_MAX_S):
                 await self._containers.start(id)
 
     async def _prepare(self, key: ReplicaKey, plan: InstancePlan, container: str) -> bool:
@@ -349,7 +349,7 @@ class Executor:
 
     async def _create(self, key: ReplicaKey, spec: ContainerSpec) -> None:
         try:
-            async with self._creations.taken(key.namespace_id, at_most_s=START_MAX_S):
+            async with self._creations.hold(key.namespace_id, at_most_s=START_MAX_S):
                 await self._containers.create(key, spec)
         except ImageUnavailable:
             self._images.missing(spec.image)

@@ -106,7 +106,7 @@ class InstanceReconciler:
         except InvalidInput as error:
             log.warning("%s: %s", desired.key.text, error.message)
             self._assignments.publish(desired.key, invalid_template(self._clock.now_s()))
-            self._restart_requests.done(desired.key)
+            self._restart_requests.finish(desired.key)
             return None
         self._containers.expect(plan)
         if plan.datasets and self._datasets is not None:
@@ -116,9 +116,9 @@ class InstanceReconciler:
             await self._evict(desired.key, plan, eviction)
         if message := self._evictions.marked(desired.key):
             self._assignments.publish(desired.key, evicted(message, self._clock.now_s()))
-            self._restart_requests.done(desired.key)
+            self._restart_requests.finish(desired.key)
             return None
-        if (request := self._restart_requests.wanted(desired.key)) is not None:
+        if (request := self._restart_requests.session_of(desired.key)) is not None:
             await self._restart(desired.key, plan, request.allows(plan.grace_s))
         if desired.sealed_spec is not None and not plan.lacks_key:
             await self._refresh_files(desired.key, plan)
@@ -246,7 +246,7 @@ class InstanceReconciler:
         await self._remove_volumes(key.text, key.namespace_id)
         if not will_restart:
             await asyncio.to_thread(self._evictions.mark, key, eviction)
-        pause = self._evictions.done(key, eviction)
+        pause = self._evictions.record(key, eviction)
         for planned in plan.everything:
             self._troubles.set(key, planned.name, pause)
 
@@ -261,7 +261,7 @@ class InstanceReconciler:
         self._logs.remove(key.text)
         self.ephemeral.forget(key)
         await self._remove_volumes(key.text, key.namespace_id)
-        self._restart_requests.done(key)
+        self._restart_requests.finish(key)
 
     def _until(self, decision: Decision) -> float | None:
         return None if decision.wake_s is None else max(0.0, decision.wake_s - self._clock.now_s())
@@ -323,7 +323,7 @@ class InstanceReconciler:
             await self._datasets.runs.see(key.text, actual)
         if not actual and key not in self._assignments.statuses:
             self._volumes.guest_claims.release(key.text)
-            self._restart_requests.done(key)
+            self._restart_requests.finish(key)
             if key in self._assignments.ended and self._containers.listed:
                 self._on_gone(key)
             return
@@ -337,14 +337,14 @@ class InstanceReconciler:
         if not self._containers.listed:
             return
         await self.remove_files(key.text, key.namespace_id)
-        self._restart_requests.done(key)
+        self._restart_requests.finish(key)
         self._assignments.forget(key)
         self.ephemeral.forget(key)
         if key not in self._assignments:
             self._on_gone(key)
 
     async def _remove_volumes(self, instance: str, namespace_id: NamespaceId, *, for_good: bool = False) -> None:
-        async with self._removals.taken(namespace_id, at_most_s=REMOVAL_MAX_S):
+        async with self._removals.hold(namespace_id, at_most_s=REMOVAL_MAX_S):
             await asyncio.to_thread(self._volumes.remove, instance, for_good=for_good)
         self._volumes.guest_claims.release(instance)
 

@@ -52,10 +52,10 @@ class RestartRequests:
     def want(self, key: ReplicaKey, grace_s: float | None) -> RestartSession:
         return self._sessions.setdefault(key, RestartSession(grace_s))
 
-    def wanted(self, key: ReplicaKey) -> RestartSession | None:
+    def session_of(self, key: ReplicaKey) -> RestartSession | None:
         return self._sessions.get(key)
 
-    def done(self, key: ReplicaKey) -> None:
+    def finish(self, key: ReplicaKey) -> None:
         """Ends the Instance's session, because nothing of the old Instance runs any more."""
         if (session := self._sessions.pop(key, None)) is not None:
             session.end()

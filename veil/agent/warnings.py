@@ -75,11 +75,11 @@ class InstanceWarnings:
 
     def plans(self) -> dict[ReplicaKey, InstancePlan]:
         """Returns the plans of all Instances that have not ended for good."""
-        return {key: plan for key, plan in self._plans.made().items() if self._assignments.goes_on(key)}
+        return {key: plan for key, plan in self._plans.current().items() if self._assignments.goes_on(key)}
 
     def claims(self) -> set[Path]:
         """Returns the directories of the claims that Instances here use, even if the claims' objects have changed or are gone."""
-        volumes = [volume for plan in self._plans.made().values() for volume in plan.volumes]
+        volumes = [volume for plan in self._plans.current().values() for volume in plan.volumes]
         return {volume.source for volume in volumes if volume.kind is VolumeKind.CLAIM}
 
     def _would_wait(self, may_start: Callable[[InstancePlan], bool]) -> list[str]:

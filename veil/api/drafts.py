@@ -33,7 +33,7 @@ class SettingsChange(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     replicas_per_hour: int | None = msgspec.field(default=None, name="replicasPerHour")
 
     @property
-    def given(self) -> dict[str, Any]:
+    def given_fields(self) -> dict[str, Any]:
         return {name: value for name, value in asdict(self).items() if value is not None}
 
 

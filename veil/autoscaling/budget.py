@@ -58,6 +58,6 @@ class GrowthBudget:
         """Returns the budget after adding ``replicas``."""
         return GrowthBudget(self.per_hour, self.used_at(now_s) + replicas, now_s) if replicas > 0 else self
 
-    def shown(self, now_s: float) -> Obj:
+    def to_status(self, now_s: float) -> Obj:
         """Returns the fields of a status; none while nothing is spent."""
         return {FIELD: {"used": round(self.used, 3), "at": rfc3339(self.at_s)}} if self.used_at(now_s) else {}

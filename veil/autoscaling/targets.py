@@ -9,7 +9,7 @@ from veil.errors import InvalidInput, ManifestInvalid
 from veil.manifest.autoscalers import KIND, PARSERS, scales, scaling
 from veil.manifest.sidecars import lasting
 from veil.manifest.validation.validate import validate_object
-from veil.manifest.values.container_resources import asked
+from veil.manifest.values.container_resources import reservation_of
 from veil.manifest.withheld import withheld_from
 from veil.types import Obj
 
@@ -66,7 +66,7 @@ def _is_valid(autoscaler: Obj) -> bool:
 
 
 def _requests(template: Obj) -> Requests:
-    reserved = {container["name"]: asked(container.get("resources", {})) for container in lasting(template)}
+    reserved = {container["name"]: reservation_of(container.get("resources", {})) for container in lasting(template)}
     return {
         name: {resource: parse(figures.get(resource, 0)) for resource, parse in PARSERS.items()}
         for name, figures in reserved.items()

@@ -7,13 +7,13 @@ from pathlib import Path
 
 import msgspec
 
-from veil.backups.entries import is_gone, named
+from veil.backups.entries import is_gone, summarize_paths
 from veil.backups.failures import BackupFailed, BackupReason
 from veil.backups.folders import folder_watch
 from veil.backups.invocation import DATA
 from veil.backups.process import ResticOutcome
 from veil.backups.session import ResticSession
-from veil.backups.snapshots import UNPROVEN, MadeBackup, kept, proven_tags
+from veil.backups.snapshots import UNPROVEN, MadeBackup, backups_to_keep, proven_tags
 
 _EXIT_UNREAD = 3
 """restic exits with this code if it made a snapshot, but could not read some files."""
@@ -52,8 +52,8 @@ async def make_copy(
     copies, unproven = await session.snapshots() or ((), ())
     new = [backup for backup in copies if backup not in before]  # a tag changes the id
     if not new:
-        raise BackupFailed(BackupReason.DAMAGED, f"{session.repository.shown} does not list the backup that was just made")
-    staying = kept(copies, new[-1], keep)
+        raise BackupFailed(BackupReason.DAMAGED, f"{session.repository.address} does not list the backup that was just made")
+    staying = backups_to_keep(copies, new[-1], keep)
     warning = ""
     if surplus := [*(backup.id for backup in copies if backup not in staying), *unproven]:
         try:
@@ -87,7 +87,7 @@ async def _snapshot(session: ResticSession, directory: Path, progress: Callable[
     if outcome.code and (unread := await asyncio.to_thread(_unread, outcome, directory)):
         with contextlib.suppress(BackupFailed):  # it is not listed, and the next backup removes it otherwise
             await session.run("forget", "--", summary.snapshot_id)
-        raise BackupFailed(BackupReason.COPY_INCOMPLETE, f"restic could not read {named(unread)}")
+        raise BackupFailed(BackupReason.COPY_INCOMPLETE, f"restic could not read {summarize_paths(unread)}")
     progress(summary.total_bytes_processed, summary.total_bytes_processed)
     return summary
 

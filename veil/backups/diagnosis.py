@@ -90,9 +90,11 @@ def explained(code: int, complaints: Sequence[str], repository: ClaimRepository)
         )
     for why, message, pattern in _MEANINGS:
         if line := next((line for line in complaints if pattern.search(line)), ""):
-            return BackupFailed(why, f"{message.format(repository.shown)}: {quoted(line, repository)}")
+            return BackupFailed(why, f"{message.format(repository.address)}: {quoted(line, repository)}")
     if line := next((line for line in reversed(complaints) if RETRYING in line), ""):
-        return BackupFailed(BackupReason.UNREACHABLE, f"requests to {repository.shown} keep failing: {quoted(line, repository)}")
+        return BackupFailed(
+            BackupReason.UNREACHABLE, f"requests to {repository.address} keep failing: {quoted(line, repository)}"
+        )
     if code > 128 or code < 0:
         return BackupFailed(BackupReason.INTERRUPTED, "restic was stopped before it was done")
-    return BackupFailed(BackupReason.FAILED, f"restic failed at {repository.shown}: {last}")
+    return BackupFailed(BackupReason.FAILED, f"restic failed at {repository.address}: {last}")

@@ -81,7 +81,7 @@ class BackupEngine:
 
     async def copies(self, claim: ListableClaim, *, own: bool = False) -> tuple[StoredBackup, ...]:
         """Returns the backups, the oldest first. There are none only if the server says so."""
-        slot = self._lists.taken(claim.repository.namespace, at_most_s=2 * LIST_TIMEOUT_S)  # the session's own limit comes first
+        slot = self._lists.hold(claim.repository.namespace, at_most_s=2 * LIST_TIMEOUT_S)  # the session's own limit comes first
         async with slot, self._session(claim.repository, LIST_TIMEOUT_S, own=own) as session:
             return await _copies(session)
 
@@ -133,7 +133,7 @@ class BackupEngine:
                 )
         except TimeoutError as error:
             raise BackupFailed(
-                BackupReason.TIMED_OUT, f"restic was not done at {repository.shown} after {timeout_s} s"
+                BackupReason.TIMED_OUT, f"restic was not done at {repository.address} after {timeout_s} s"
             ) from error
         except OSError as error:
             why = BackupReason.DISK_FULL if error.errno in (errno.ENOSPC, errno.EDQUOT) else BackupReason.FAILED
@@ -152,7 +152,7 @@ class BackupEngine:
             if not file.exists() or not file.stat().st_size:
                 file.write_text(secrets.token_hex(16))
             self._identity = file.read_bytes()
-        return "veil-" + hmac.new(self._identity, repository.shown.encode(), "sha256").hexdigest()[:16]
+        return "veil-" + hmac.new(self._identity, repository.address.encode(), "sha256").hexdigest()[:16]
 
 
 async def _copies(session: ResticSession) -> tuple[StoredBackup, ...]:

@@ -65,12 +65,12 @@ def altered_links(root: Path) -> list[str]:
     return sorted(links)
 
 
-def shown(path: str) -> str:
-    """Returns a path of restic's as the claim's owner knows it."""
+def display_path(path: str) -> str:
+    """Returns a path that restic reports, relative to the claim's root, printable and shortened."""
     return printable("." if path == DATA else path.removeprefix(f"{DATA}/"))[:NAME_MAX]
 
 
-def named(paths: Sequence[str]) -> str:
+def summarize_paths(paths: Sequence[str]) -> str:
     """Returns the first paths, and how many more there are."""
     more = f" and {len(paths) - NAMED_MAX} more" if len(paths) > NAMED_MAX else ""
-    return ", ".join(map(shown, paths[:NAMED_MAX])) + more
+    return ", ".join(map(display_path, paths[:NAMED_MAX])) + more

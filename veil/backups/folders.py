@@ -25,7 +25,7 @@ def repository_folder(repository: ClaimRepository, settings: BackupSettings, *, 
         for name in (repository.namespace, repository.claim):
             path /= name
             if path.is_symlink():
-                raise BackupFailed(BackupReason.FORBIDDEN, f"{repository.shown} leads through a link", hint="remove the link")
+                raise BackupFailed(BackupReason.FORBIDDEN, f"{repository.address} leads through a link", hint="remove the link")
             if create:
                 path.mkdir(mode=0o700, exist_ok=True)
         if (path / "config").exists() or not any(path.glob("keys/*")):
@@ -36,7 +36,7 @@ def repository_folder(repository: ClaimRepository, settings: BackupSettings, *, 
             f"the folder {folder} cannot be used: {error.strerror}",
             hint="ask the node's operator whether it is mounted and has room",
         ) from error
-    raise BackupFailed(BackupReason.DAMAGED, f"{repository.shown} has keys and has lost its file `config`")
+    raise BackupFailed(BackupReason.DAMAGED, f"{repository.address} has keys and has lost its file `config`")
 
 
 def folder_watch(directory: Path, repository: ClaimRepository, settings: BackupSettings) -> SpaceWatch:

@@ -47,7 +47,7 @@ def invocation(repository: ClaimRepository, settings: BackupSettings) -> ResticI
     if isinstance(place, S3Place):
         proxy = "http://{}:{}".format(*INSIDE)
         environment |= dict(place.variables)
-        environment |= {"RESTIC_REPOSITORY": repository.shown, "HTTP_PROXY": proxy, "HTTPS_PROXY": proxy}
+        environment |= {"RESTIC_REPOSITORY": repository.address, "HTTP_PROXY": proxy, "HTTPS_PROXY": proxy}
         environment["SSL_CERT_FILE"] = _CA if place.ca else AUTHORITIES
         files[_CA] = place.ca + "\n"
     elif isinstance(place, SftpPlace):

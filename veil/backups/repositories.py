@@ -88,7 +88,7 @@ class ClaimRepository:
     password: str = field(repr=False)
 
     @property
-    def shown(self) -> str:
+    def address(self) -> str:
         """Its address as restic accepts it. It holds no password, but comes from the Secret: viewers may not read it."""
         return f"{self.place}/{self.namespace}/{self.claim}"
 

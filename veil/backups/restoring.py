@@ -10,7 +10,7 @@ import re
 from collections.abc import Callable
 from pathlib import Path
 
-from veil.backups.entries import altered_links, named
+from veil.backups.entries import altered_links, summarize_paths
 from veil.backups.failures import BackupFailed, BackupReason
 from veil.backups.invocation import DATA, TARGET
 from veil.backups.listing import LISTING_MAX_BYTES, BackupListing, too_many_files
@@ -157,7 +157,9 @@ def _verify(session: ResticSession, outcome: ResticOutcome, listing: BackupListi
             raise failure
     differences = listing.compare(restored)
     if wrong := sorted({*broken, *differences.wrong}):
-        raise BackupFailed(BackupReason.RESTORE_INCOMPLETE, f"the backup cannot give back {named(wrong)}; the data is unchanged")
+        raise BackupFailed(
+            BackupReason.RESTORE_INCOMPLETE, f"the backup cannot give back {summarize_paths(wrong)}; the data is unchanged"
+        )
     explained = {*differences.owners, *differences.bits}
     lacking = (
         ("the devices", listing.devices),
@@ -166,7 +168,7 @@ def _verify(session: ResticSession, outcome: ResticOutcome, listing: BackupListi
         ("the setuid or setgid bits of", differences.bits),
         ("extended attributes of", [path for path in attributes if path not in explained]),
     )
-    return tuple(f"{what} {named(paths)}" for what, paths in lacking if paths)
+    return tuple(f"{what} {summarize_paths(paths)}" for what, paths in lacking if paths)
 
 
 def _exchange(restored: Path, directory: Path, old: Path | None) -> None:

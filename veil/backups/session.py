@@ -59,14 +59,14 @@ class ResticSession:
             mounts[REPOSITORY] = (self.folder, "--no-lock" not in arguments)
         cached = not self.folder and free_bytes(self.scratch) > CACHE_MAX_BYTES + (self.settings.free_mib << 20)
         if cached:
-            mounts[CACHE] = (self._made("cache"), True)
+            mounts[CACHE] = (self._scratch_directory("cache"), True)
             watches = (*watches, self._cache_watch())
         log = self.scratch / "ssh-log"
         log.write_bytes(b"")
         if isinstance(place, SftpPlace):  # the file alone: in a directory, a forged backup could put a link in its place
             mounts[SSH_LOG] = (log, True)
         plan = {
-            "root": str(self._made("root")),
+            "root": str(self._scratch_directory("root")),
             "command": [RESTIC, *call.options, *(("--cache-dir", CACHE) if cached else ("--no-cache",)), *arguments],
             "environment": {**call.environment, "USER": self.user},
             "files": {**call.files, "/etc/passwd": f"{self.user}:x:{os.geteuid()}:{os.getegid()}::/veil:/bin/sh\n"},
@@ -80,7 +80,9 @@ class ResticSession:
 
         def watch() -> None:
             if log.stat().st_size > SSH_LOG_MAX_BYTES:
-                raise BackupFailed(BackupReason.UNREACHABLE, f"the server of {self.repository.shown} does not speak ssh properly")
+                raise BackupFailed(
+                    BackupReason.UNREACHABLE, f"the server of {self.repository.address} does not speak ssh properly"
+                )
             for check in watches:
                 check()
 
@@ -114,7 +116,7 @@ class ResticSession:
             raise explained(1, skipped, self.repository)  # restic lists the others and succeeds, and the newest may be missing
         return listing
 
-    def _made(self, name: str) -> Path:
+    def _scratch_directory(self, name: str) -> Path:
         (self.scratch / name).mkdir(exist_ok=True)
         return self.scratch / name
 
@@ -125,7 +127,7 @@ class ResticSession:
             free_bytes=self.settings.free_mib << 20,
             too_large=BackupFailed(
                 BackupReason.TOO_LARGE,
-                f"the index and the directories of {self.repository.shown} exceed {CACHE_MAX_BYTES >> 30} GiB",
+                f"the index and the directories of {self.repository.address} exceed {CACHE_MAX_BYTES >> 30} GiB",
                 hint="forget some backups with restic by hand, and keep fewer",
             ),
             disk_full=BackupFailed(BackupReason.DISK_FULL, f"the node's disk has under {self.settings.free_mib} MiB free"),

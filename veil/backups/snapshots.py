@@ -135,7 +135,7 @@ def before_losses(copies: Sequence[C]) -> list[C]:
     return large
 
 
-def kept(copies: Sequence[StoredBackup], new: StoredBackup, keep: int) -> tuple[StoredBackup, ...]:
+def backups_to_keep(copies: Sequence[StoredBackup], new: StoredBackup, keep: int) -> tuple[StoredBackup, ...]:
     """Returns the backups that stay, of ``copies`` with the oldest first. ``new`` stays whatever other clocks said."""
     others = [backup for backup in reversed(copies) if backup != new]
     last_by_series: dict[str, StoredBackup] = {}

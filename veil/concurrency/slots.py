@@ -46,7 +46,7 @@ class NamespaceSlots:
         return not self._free or (namespace in self._askers and self._askers[namespace].held >= self._share)
 
     @contextlib.asynccontextmanager
-    async def taken(self, namespace: str | bytes, *, at_most_s: float, urgent: bool = False) -> AsyncIterator[None]:
+    async def hold(self, namespace: str | bytes, *, at_most_s: float, urgent: bool = False) -> AsyncIterator[None]:
         """Waits for a slot, and holds it. After holding it ``at_most_s``, it cancels the block and raises DeadlineExceeded."""
         asker, granted, deadline = self._askers.setdefault(namespace, _Asker()), asyncio.Event(), None
         queue = asker.urgent if urgent else asker.plain

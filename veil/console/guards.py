@@ -129,7 +129,7 @@ def guard(
             if request.transport is not None:
                 request.transport.abort()
 
-        with sessions.held(halves, abort_connection):
+        with sessions.call_on_close(halves, abort_connection):
             return await handler(request)
 
     return check

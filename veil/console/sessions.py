@@ -110,7 +110,7 @@ class LoginSessions(Generic[G]):
         return [session.visitor for session in self._open.values() if not session.is_over(now_s)]
 
     @contextmanager
-    def held(self, halves: Halves, end: Callable[[], None]) -> Iterator[None]:
+    def call_on_close(self, halves: Halves, end: Callable[[], None]) -> Iterator[None]:
         """Calls ``end`` if the session is closed while the block runs. The block answers a request, which may take hours."""
         callbacks = self._held.setdefault(halves.id, [])
         callbacks.append(end)

@@ -54,7 +54,7 @@ class DatasetImages:
         namespace_id: NamespaceId,
     ) -> SignatureVerdict | None:
         """Returns which of ``signers`` has signed the program's image; None while that is being found out."""
-        return self._verifier.known(ImageToVerify(program.image, program.digest, login, own, namespace_id), signers)
+        return self._verifier.poll_verdict(ImageToVerify(program.image, program.digest, login, own, namespace_id), signers)
 
     async def _look_up(self, image: str, own: bool) -> None:
         try:

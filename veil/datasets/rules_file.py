@@ -113,14 +113,14 @@ def datasets_in(content: bytes, path: Path) -> dict[str, Dataset]:
 def _as_written(located: Located) -> Any:
     """Returns the document with numbers as their typed text. YAML reads an unquoted account or telephone number as a number."""
 
-    def written(value: Any, path: tuple[str | int, ...]) -> Any:
+    def as_typed(value: Any, path: tuple[str | int, ...]) -> Any:
         if isinstance(value, dict):
-            return {key: written(item, (*path, key)) for key, item in value.items()}
+            return {key: as_typed(item, (*path, key)) for key, item in value.items()}
         if isinstance(value, list):
-            return [written(item, (*path, index)) for index, item in enumerate(value)]
+            return [as_typed(item, (*path, index)) for index, item in enumerate(value)]
         return value if isinstance(value, bool) else located.typed.get(path, value)
 
-    return written(located.value, ())
+    return as_typed(located.value, ())
 
 
 def _explained(error: "ValidationError", located: Located) -> Iterator[FieldError]:

@@ -44,10 +44,10 @@ async def add_chain(directory: Path, report: Obj) -> None:
 def add_members(report: Obj, projection: Projection) -> None:
     nodes = projection.members().values()
     report["channel"] = names_channel(projection.policy())
-    report["witnesses"] = [row.shown for row in projection.organisations() if row.witness]
+    report["witnesses"] = [row.display_name for row in projection.organisations() if row.witness]
     report["smallMembers"] = sorted(node.name for node in nodes if node.is_small)
     report["organisations"] = [
-        {"name": row.shown, "id": row.id, "nodes": sorted(node.name for node in nodes if node.organisation == row.id)}
+        {"name": row.display_name, "id": row.id, "nodes": sorted(node.name for node in nodes if node.organisation == row.id)}
         for row in projection.organisations()
         if row.has_vote
     ]

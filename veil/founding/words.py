@@ -38,7 +38,7 @@ def six_words(
     if checkpoint:
         covered += checkpoint.height.to_bytes(8) + checkpoint.block_hash
     number = int.from_bytes(hashlib.scrypt(covered, salt=encode(charter), n=2**14, r=8, p=1, dklen=16))
-    word_list = _known()
+    word_list = _read_word_list()
     return [word_list[number // len(word_list) ** place % len(word_list)] for place in range(WORDS)]
 
 
@@ -50,10 +50,10 @@ def parse_words(typed: str) -> list[str]:
     words = re.findall(r"[^\W\d_]+", typed.lower())
     if len(words) != WORDS:
         raise InvalidInput(f"{len(words)} words were given, and {WORDS} are needed", hint="have the joiner read them out again")
-    if unknown := sorted(set(words).difference(_known())):
+    if unknown := sorted(set(words).difference(_read_word_list())):
         raise InvalidInput(f"{unknown[0]!r} is none of the possible words", hint="have the joiner spell it")
     return words
 
 
-def _known() -> list[str]:
+def _read_word_list() -> list[str]:
     return Path(str(distribution("eth-account").locate_file(_LIST))).read_text().split()

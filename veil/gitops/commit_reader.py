@@ -18,7 +18,7 @@ from veil.gitops.order.stored_hooks import with_stored_hooks
 from veil.gitops.owner import Identity
 from veil.gitops.plan import DescribedObject
 from veil.gitops.render.secrecy import remark_without, without_secrets
-from veil.gitops.status import digest_of, inventory_of, named
+from veil.gitops.status import digest_of, display_name, inventory_of
 from veil.manifest.fates.verdicts import Judged, rulings
 from veil.manifest.git_sources import masked
 from veil.manifest.schemas import identity_of, is_namespaced
@@ -301,14 +301,14 @@ def _by_identity(objects: Sequence[Described], namespace: str) -> dict[Identity,
         obj = _in_namespace(described.obj, namespace)
         identity = identity_of(obj)
         if identity[1] != namespace:
-            message = f"{named(identity)} is not in namespace {namespace}: a GitSource writes nothing outside of its own"
+            message = f"{display_name(identity)} is not in namespace {namespace}: a GitSource writes nothing outside of its own"
             message += ", so follow this file from a GitSource there, or change its namespace"
             errors.append(FieldError("", message, described.file, described.line))
         if earlier := by_identity.get(identity):
             first = earlier[1]
             errors.append(
                 FieldError(
-                    "", f"{named(identity)} is described in {first.file}:{first.line}, too", described.file, described.line
+                    "", f"{display_name(identity)} is described in {first.file}:{first.line}, too", described.file, described.line
                 )
             )
         by_identity[identity] = obj, described

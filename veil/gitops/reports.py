@@ -13,7 +13,7 @@ from veil.errors import FieldError, StepWaits, VeilError
 from veil.gitops.cluster import SyncApi
 from veil.gitops.owner import Identity
 from veil.gitops.plan import Left
-from veil.gitops.status import SyncState, conditions, counted, digests_of, inventory_entries, inventory_of, listed, named
+from veil.gitops.status import SyncState, conditions, counted, digests_of, display_name, inventory_entries, inventory_of, listed
 from veil.gitops.unforeseen import as_veil_error
 from veil.types import Obj, metadata_of
 
@@ -127,7 +127,7 @@ class SyncReport:
             changes["inventory"] = inventory
         message = f"commit {_short(done.commit)} is applied: {counted(len(done.inventory))}"
         if done.left:
-            left_names = ", ".join(f"{named(left.identity)} (GitSource {left.neighbour})" for left in done.left)
+            left_names = ", ".join(f"{display_name(left.identity)} (GitSource {left.neighbour})" for left in done.left)
             message += f"; left to another source that describes them, too: {left_names}"
         if done.left_alone:
             message += f"; left alone because of their marks: {listed(done.left_alone)}"
@@ -145,7 +145,9 @@ class SyncReport:
             await self._note("HandedOver", f"another source describes these objects now: {listed(done.handed_over)}")
         for identity, why in done.kept.items():
             command = f"veil delete {identity[0].lower()}/{identity[2]} -n {identity[1]}"
-            await self._note("Kept", f"{named(identity)} is not removed, because {why}: `{command}` deletes it", warning=True)
+            await self._note(
+                "Kept", f"{display_name(identity)} is not removed, because {why}: `{command}` deletes it", warning=True
+            )
         if done.overruled and done.is_new:
             text = f"an autoscaler sets the replicas of {listed(done.overruled)}: remove spec.replicas from the repository"
             await self._note("ReplicasIgnored", text, warning=True)

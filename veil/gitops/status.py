@@ -80,8 +80,8 @@ def digest_of(said: object) -> str:
     return hashlib.sha256(json.dumps(said, sort_keys=True).encode()).hexdigest()[:DIGEST_DIGITS]
 
 
-def named(identity: Identity) -> str:
-    """Returns an object as messages name it."""
+def display_name(identity: Identity) -> str:
+    """Returns an object's name for messages: its kind, its namespace if it has one, and its name."""
     kind, namespace, name = identity
     return f"{kind} {namespace}/{name}" if namespace else f"{kind} {name}"
 
@@ -93,6 +93,6 @@ def counted(objects: int) -> str:
 
 def listed(identities: Iterable[Identity], most: int = 10) -> str:
     """Returns the objects' names for a message: the first ``most``, and the number of the others."""
-    names = [named(identity) for identity in identities]
+    names = [display_name(identity) for identity in identities]
     more = len(names) - most
     return ", ".join(names[:most]) + (f" and {more} more" if more > 0 else "")

@@ -33,7 +33,7 @@ from veil.gitops.owner import Identity
 from veil.gitops.plan import DescribedObject, Facts, Neighbour, SyncPlan, contested, plan
 from veil.gitops.render.secrecy import concealed_change, without_secrets
 from veil.gitops.reports import SHORT_DIGITS, Synced, SyncReport
-from veil.gitops.status import counted, digests_of, inventory_of, listed, named
+from veil.gitops.status import counted, digests_of, display_name, inventory_of, listed
 from veil.gitops.trials import Trials
 from veil.manifest.schemas import APPLIED_TOGETHER, identity_of
 from veil.manifest.withheld import withheld_from
@@ -139,7 +139,7 @@ class Syncer(Generic[R]):
         described = await self._reader.read(source, resolved)
         facts, step = await self._plan(source, described, resolved, is_new=is_new)
         if step.needs_confirmation and (spec.get("request") or {}).get("prune") != commit:
-            reasons = "".join(f"; {named(identity)}: {why}" for identity, why in step.guarded.items())
+            reasons = "".join(f"; {display_name(identity)}: {why}" for identity, why in step.guarded.items())
             raise PruneNeedsConfirmation(
                 f"commit {commit[:SHORT_DIGITS]} would remove {counted(len(step.remove) + len(step.waiting))}: "
                 f"{listed([*step.remove, *step.waiting])}{reasons}; nothing of it was applied",
@@ -203,7 +203,7 @@ class Syncer(Generic[R]):
             self._waiting[uid] = awaited, now_s
         waited_s = now_s - self._waiting[uid][1]
         timeout_s = next(unit.timeout_s for unit in described.units if unit.name == obstacle.step.unit)
-        where = f"commit {described.commit[:SHORT_DIGITS]}, {obstacle.step}: {named(obstacle.identity)}"
+        where = f"commit {described.commit[:SHORT_DIGITS]}, {obstacle.step}: {display_name(obstacle.identity)}"
         why = without_secrets(obstacle.ailment.why, described.secrets)
         if obstacle.ailment.has_failed or waited_s > timeout_s:
             state = "has failed" if obstacle.ailment.has_failed else f"is not healthy after {timeout_s:g} s"
@@ -331,7 +331,7 @@ def _require_valid(source: Obj) -> None:
 
 def _reasons(failed: Mapping[Identity, VeilError]) -> str:
     """Returns some of what went wrong, by object."""
-    reasons = [f"{named(identity)}: {error.reason}: {error.message}" for identity, error in failed.items()]
+    reasons = [f"{display_name(identity)}: {error.reason}: {error.message}" for identity, error in failed.items()]
     return "; ".join(reasons[:5]) + (f"; and {len(reasons) - 5} more" if len(reasons) > 5 else "")
 
 

@@ -106,7 +106,7 @@ class WebPort:
         """Exempts the request's connection from the limits, because its caller has authenticated."""
         unknown = self._unknown.pop(request.protocol, None)
         if unknown is not None:
-            self._admission.known(unknown.address)
+            self._admission.refund(unknown.address)
 
     def _port(self) -> int:
         return int(self._listeners[0].getsockname()[1]) if self._listeners else 0

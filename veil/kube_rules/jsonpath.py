@@ -119,14 +119,14 @@ def _below(step: Step, value: Any) -> list[Any]:
     if step["name"] == "*":
         return _items(value)
     if step["name"]:
-        return _named(value, re.sub(r"\\(.)", r"\1", step["name"]))
+        return _select_field(value, re.sub(r"\\(.)", r"\1", step["name"]))
     return _member("0", value)
 
 
 def _member(text: str, value: Any) -> list[Any]:
     """Returns what one name, index or slice in brackets leads to."""
     if text[0] in "\"'":
-        return _named(value, _unquoted(text))
+        return _select_field(value, _unquoted(text))
     if text == "*":
         return _items(value)
     if not isinstance(value, list):
@@ -154,7 +154,7 @@ def _operand(text: str, item: Any) -> list[Any]:
     return [json.loads(text) if re.fullmatch(r"-?(0|[1-9]\d*)(\.\d+)?|true|false", text) else text]
 
 
-def _named(value: Any, name: str) -> list[Any]:
+def _select_field(value: Any, name: str) -> list[Any]:
     return [value[name]] if isinstance(value, dict) and name in value else []
 
 

@@ -105,7 +105,7 @@ def managed_fields_after_update(live: Obj, new: Obj, *, manager: str, now: str) 
         elif paths - changed:
             entries.append({**entry, "fieldsV1": _tree(paths - changed)} if changed else entry)
     if owned:
-        entries.append(_made(manager, UPDATE, live.get("apiVersion", ""), now, _tree(owned)))
+        entries.append(_new_entry(manager, UPDATE, live.get("apiVersion", ""), now, _tree(owned)))
     return entries
 
 
@@ -190,10 +190,10 @@ def _entry(entries: list[Obj], manager: str, applied: Obj, mine: Mapping[Path, A
     for entry in entries:
         if owner_of(entry) == (manager, APPLY) and entry["fieldsV1"] == tree and entry["apiVersion"] == applied.get("apiVersion"):
             return entry
-    return _made(manager, APPLY, applied.get("apiVersion", ""), now, tree)
+    return _new_entry(manager, APPLY, applied.get("apiVersion", ""), now, tree)
 
 
-def _made(manager: str, operation: str, api_version: str, now: str, tree: Obj) -> Obj:
+def _new_entry(manager: str, operation: str, api_version: str, now: str, tree: Obj) -> Obj:
     return {
         "manager": manager,
         "operation": operation,

@@ -62,7 +62,7 @@ class SeatAnswers:
         if (node := self._projection.members().get(sender)) is None:
             raise Forbidden("only members read the chain")
         calls = unpack_calls(payload)
-        async with self._slots.taken(node.organisation, at_most_s=CALLS_MAX_S):
+        async with self._slots.hold(node.organisation, at_most_s=CALLS_MAX_S):
             answers = iter(await self._rpc().batch([(call.method, call.params) for call in calls if call.method in METHODS]))
             outcomes = [_outcome(next(answers)) if call.method in METHODS else refusal("no such method") for call in calls]
             return await asyncio.to_thread(pack_outcomes, outcomes)

@@ -22,7 +22,7 @@ class WorkOutcome(NamedTuple):
     reason: str
     at_s: int
 
-    def shown(self) -> Obj:
+    def to_status(self) -> Obj:
         """Returns the record as a status has it."""
         return {"generation": self.generation, "replicas": self.replicas, "reason": self.reason, "at": rfc3339(self.at_s)}
 

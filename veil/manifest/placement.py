@@ -54,22 +54,22 @@ def with_rules(spec: Obj, envelope: Envelope) -> Obj:
     """Returns ``spec`` with the rules that ``envelope`` has: the inverse of :func:`rules_of`."""
     apart = [rule(entry.by, entry.max_skew, preferred=entry.preferred) for entry in envelope.apart]
     terms = [{"matchExpressions": [_expression(test) for test in term]} for term in envelope.node_affinity]
-    placement = spec["placement"] | _given(
+    placement = spec["placement"] | _without_empty(
         apart=apart, nodeAffinity=terms, organisations=organisations.as_texts(envelope.organisations)
     )
-    return spec | _given(together=envelope.together, trial=envelope.trial) | {"placement": placement}
+    return spec | _without_empty(together=envelope.together, trial=envelope.trial) | {"placement": placement}
 
 
 def rule(by: str, max_skew: int = 0, *, preferred: bool = False) -> Obj:
     """Returns one entry of ``placement.apart`` in its shortest form."""
-    return _given(by=by, maxSkew=max_skew, preferred=preferred)
+    return _without_empty(by=by, maxSkew=max_skew, preferred=preferred)
 
 
 def _expression(test: LabelTest) -> Obj:
-    return _given(key=test.key, operator=test.operator, values=list(test.values))
+    return _without_empty(key=test.key, operator=test.operator, values=list(test.values))
 
 
-def _given(**fields: object) -> Obj:
+def _without_empty(**fields: object) -> Obj:
     return {name: value for name, value in fields.items() if value}
 
 

@@ -63,7 +63,7 @@ def _of_volume(source: Obj) -> Iterator[ObjectReference]:
         yield ObjectReference("Secret", name, secret.get("optional", False))
 
 
-def gathered(template: Obj, find: Callable[[str, str], Obj | None]) -> Objects:
+def gather_contents(template: Obj, find: Callable[[str, str], Obj | None]) -> Objects:
     """Returns the contents that ``template`` names, as far as they exist.
 
     ``find`` gives an object by kind and name, or None.
@@ -76,7 +76,7 @@ def gathered(template: Obj, find: Callable[[str, str], Obj | None]) -> Objects:
     return objects
 
 
-def changeable(template: Obj) -> list[ObjectReference]:
+def changeable_references(template: Obj) -> list[ObjectReference]:
     """Returns the ConfigMaps and Secrets whose changes reach a template's replicas. A dataset's site approves fixed contents."""
     all_references = dict.fromkeys(() if datasets_of(template) else references(template))
     required = {reference[:2] for reference in all_references if not reference.optional}
@@ -103,15 +103,15 @@ def lacks_variable(template: Obj, objects: Objects) -> bool:
     return False
 
 
-def missing(template: Obj, objects: Objects) -> list[ObjectReference]:
+def missing_references(template: Obj, objects: Objects) -> list[ObjectReference]:
     """Returns the references that are not optional and that ``objects`` lacks."""
     required = dict.fromkeys(reference for reference in references(template) if not reference.optional)
     return [reference for reference in required if reference.name not in objects.get(reference.kind, {})]
 
 
-def replaced(template: Obj, objects: Objects, find: Callable[[str, str], Obj | None]) -> list[ObjectReference]:
+def replaced_claims(template: Obj, objects: Objects, find: Callable[[str, str], Obj | None]) -> list[ObjectReference]:
     """Returns the claims that were deleted and created again since ``objects`` were gathered."""
-    then, now = objects.get(CLAIM, {}), gathered(template, find).get(CLAIM, {})
+    then, now = objects.get(CLAIM, {}), gather_contents(template, find).get(CLAIM, {})
     return [ObjectReference(CLAIM, name) for name in then.keys() & now.keys() if then[name]["uid"] != now[name]["uid"]]
 
 

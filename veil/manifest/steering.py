@@ -77,7 +77,7 @@ def steered_spec(steering: Steering) -> Obj:
 
 def steered_status(steering: Steering) -> Obj:
     """Returns the fields of a status that ``steering`` sets."""
-    record: Obj = {RECORD: WorkOutcome(*steering.ended).shown()} if steering.ended else {}
+    record: Obj = {RECORD: WorkOutcome(*steering.ended).to_status()} if steering.ended else {}
     record |= {RESTORING: list(steering.restoring)} if steering.restoring else {}
     record |= {name: True for name, is_set in ((BY_CLAIMS, steering.by_claims), (DISCARDED, steering.discarded)) if is_set}
     record |= {
@@ -119,7 +119,7 @@ def same_places(one: Places, other: Places) -> bool:
 def record_of(workload: Obj) -> Obj:
     """Returns the anchored part of a Workload's status."""
     outcome = ended(workload)
-    record = {RECORD: outcome and outcome.shown(), PLACES: list(places_of(workload)), RESTORING: list(restoring_of(workload))}
+    record = {RECORD: outcome and outcome.to_status(), PLACES: list(places_of(workload)), RESTORING: list(restoring_of(workload))}
     record |= {name: (workload.get("status") or {}).get(name) for name in (BY_CLAIMS, ORIGIN, ENDS_WITH, DISCARDED)}
     return {name: value for name, value in record.items() if value}
 

@@ -46,7 +46,7 @@ def _settled(value: Any, part: Schema | bool) -> Any:
 
 def _scalar(value: Unquoted | float, wanted: str | list[str]) -> str | int | float | bool:
     wanted = [wanted] if isinstance(wanted, str) else wanted
-    parsed = value.meant if isinstance(value, Unquoted) else value
+    parsed = value.yaml_1_1_value if isinstance(value, Unquoted) else value
     if isinstance(parsed, bool):
         return parsed if "boolean" in wanted else str(value)
     if isinstance(parsed, float) and parsed.is_integer() and "integer" in wanted:

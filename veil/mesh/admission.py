@@ -47,7 +47,7 @@ class Admission:
         self.refused += 1
         return False
 
-    def known(self, address: str) -> None:
+    def refund(self, address: str) -> None:
         """Gives back the tokens of a connection from ``address``, whose caller has proven its identity by other means."""
         self._addresses.give_back(network_of(address))
         self._total.give_back(1)

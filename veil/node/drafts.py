@@ -14,7 +14,7 @@ from veil.store.projection import Projection
 from veil.types import Address, Obj
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.images import ImageList, manifest_of
-from veil.wire.policy import changed, read_policy, shown, write_policy
+from veil.wire.policy import changed, policy_fields, read_policy, write_policy
 
 FETCH_TIMEOUT_S = 5.0
 
@@ -59,10 +59,10 @@ class PolicyDrafts:
         return spec, self._chain.encode("setImageRoot", wanted.root, sha256(encoded_list)), encoded_list
 
     def _draft_settings(self, change: SettingsChange) -> tuple[Obj, bytes, bytes]:
-        if not change.given:
+        if not change.given_fields:
             raise InvalidInput("nothing to change", hint="name at least one setting")
-        wanted = changed(read_policy(self._projection.announced_policy()), change.given)
-        return shown(wanted), self._chain.encode("setClusterPolicy", write_policy(wanted)), b""
+        wanted = changed(read_policy(self._projection.announced_policy()), change.given_fields)
+        return policy_fields(wanted), self._chain.encode("setClusterPolicy", write_policy(wanted)), b""
 
     async def _fetch_image_list(self) -> ImageList:
         """Returns the images that the registry allows now. An empty list allows every image."""

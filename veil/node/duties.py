@@ -217,7 +217,7 @@ class Duties:
         traffic = self._parts.traffic
         await traffic.calling.sync()
         await traffic.service_directory.sync()
-        if traffic.service_directory.waits:
+        if traffic.service_directory.awaits_first_answer:
             asyncio.get_running_loop().call_later(SOON_S, self._parts.later_parts.wake, Duty.SERVICES)
 
     async def _sync_claims(self) -> None:

@@ -41,7 +41,7 @@ class Guests:
 
     def name_of(self, organisation: str) -> str:
         """Returns what people call the organisation with this id."""
-        return next((row.shown for row in self.projection.organisations() if row.id == organisation), organisation)
+        return next((row.display_name for row in self.projection.organisations() if row.id == organisation), organisation)
 
     def admits(self, workload: ObjectId) -> bool:
         """True if the workload may get a place here now, room permitting."""

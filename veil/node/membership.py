@@ -198,7 +198,7 @@ class Membership:
             addresses=tuple(self._addresses())[:ADDRESSES_MAX],
             labels=self._labels,
             taints=self._taints,
-            journals=self._claims.wanted(),
+            journals=self._claims.journals_to_publish(),
             hostname=self._name,
             offers=self._offers(),
         )

@@ -87,7 +87,9 @@ class SignedImages:
         """Implements :meth:`veil.agent.machine.image_pulls.ImagePolicy.signature_refusal`."""
         image = ImageToVerify(request.image, manifest, request.login, request.own, key.namespace_id)
         for rule in self._rules():
-            verdict = self.verifier.known(image, rule.signers, wake) if rule.signers else SignatureVerdict(None, "no signer")
+            verdict = (
+                self.verifier.poll_verdict(image, rule.signers, wake) if rule.signers else SignatureVerdict(None, "no signer")
+            )
             if verdict is None:
                 return Refusal(PULLING, f"the signatures of {request.image} are being verified")
             if verdict.signer is None:

@@ -9,7 +9,7 @@ from veil.types import Digest, Obj, PeerId
 from veil.wire.dealers import origin_fields
 from veil.wire.images import EVERY_IMAGE, ImageList
 from veil.wire.nodes import KeyEpoch
-from veil.wire.policy import read_policy, shown
+from veil.wire.policy import policy_fields, read_policy
 from veil.wire.presence import agreed_digest
 
 POLICY_NAME = "cluster"
@@ -54,6 +54,6 @@ def cluster_policy(policy: bytes, images: ImageList | None, root: Digest) -> Obj
     """
     spec: Obj = {"images": describe_images(images, restricted=root != EVERY_IMAGE)}
     with suppress(WireInvalid):
-        spec |= shown(read_policy(policy))
+        spec |= policy_fields(read_policy(policy))
     status = {"policy": agreed_digest(policy, root).hex()}
     return {"apiVersion": API_VERSION, "kind": "ClusterPolicy", "metadata": {"name": POLICY_NAME}, "spec": spec, "status": status}

@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable
 from veil.errors import VeilError
 from veil.homes.acting import ActingHome
 from veil.manifest import autoscalers
-from veil.manifest.references import gathered, lacks_variable, missing, references, replaced
+from veil.manifest.references import gather_contents, lacks_variable, missing_references, references, replaced_claims
 from veil.manifest.schemas import HOMES_KINDS
 from veil.manifest.withheld import withheld_from
 from veil.mesh.ports import Mesh
@@ -84,9 +84,15 @@ class Resealing:
         def find(kind: str, name: str) -> Obj | None:
             return self._store.find(kind, envelope.namespace, name)
 
-        absent = missing(template, objects) if sealed else []
-        has_new_key = sealed and lacks_variable(template, objects) and not lacks_variable(template, gathered(template, find))
-        if has_new_key or any(find(reference.kind, reference.name) for reference in absent) or replaced(template, objects, find):
+        absent = missing_references(template, objects) if sealed else []
+        has_new_key = (
+            sealed and lacks_variable(template, objects) and not lacks_variable(template, gather_contents(template, find))
+        )
+        if (
+            has_new_key
+            or any(find(reference.kind, reference.name) for reference in absent)
+            or replaced_claims(template, objects, find)
+        ):
             metadata = template.get("metadata") or {}
             annotations = {**(metadata.get("annotations") or {}), SUPPLIED: str(row.generation)}
             new_template = {**template, "metadata": {**metadata, "annotations": annotations}}

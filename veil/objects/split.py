@@ -23,8 +23,8 @@ from veil.manifest.values.container_resources import (
     ByContainer,
     amounts,
     as_requests,
-    asked,
     is_reserved_only,
+    reservation_of,
     reserved_in,
     with_resources,
     written_in,
@@ -147,7 +147,7 @@ def without_figures(template: Obj, *, was_reserved_only: bool = False) -> tuple[
 
 
 def _figures(resources: Obj) -> ContainerResources:
-    figures = asked(amounts(resources))
+    figures = reservation_of(amounts(resources))
     gpu_count = sum(count for name, count in figures.items() if gpus.is_gpu(name))
     return ContainerResources(gpu_count=gpu_count, **{field: figures.get(name, 0) for name, field in _FIELDS.items()})
 

@@ -27,7 +27,7 @@ from veil.manifest.kubernetes.volume_claims import size_of
 from veil.manifest.machine_needs import with_contents, with_digests
 from veil.manifest.network.services import OPEN, UNLISTED
 from veil.manifest.references import Objects as Contents
-from veil.manifest.references import gathered
+from veil.manifest.references import gather_contents
 from veil.manifest.schemas import HOMES_KINDS
 from veil.manifest.sidecars import lasting
 from veil.manifest.withheld import withheld_from
@@ -572,7 +572,7 @@ class ChainWriter:
 
     def _referenced_contents(self, parts: ObjectParts) -> Contents:
         """Returns the contents of the objects that a sealed template names."""
-        return gathered(parts.template or {}, lambda kind, name: self._store.find(kind, parts.namespace, name))
+        return gather_contents(parts.template or {}, lambda kind, name: self._store.find(kind, parts.namespace, name))
 
     async def _with_builds(self, wanted: Admitted, live: Obj | None, before: Envelope | None) -> Admitted:
         """Adds the digests of a workload's image tags.

@@ -82,7 +82,7 @@ class Core:
         self.member = CommitteeMember(
             local,
             journal.rounds,
-            journal.asked,
+            journal.question_counts,
             self.held_pads,
             chosen=self.keys.winners_of,
             held_before=self.holders.held_before,
@@ -437,7 +437,7 @@ class Core:
                 self.statuses.show(effect)
                 remaining += self._waiting.change(effect)
             elif isinstance(effect, ReplicaGone):
-                self._reports.gone(*effect.key)
+                self._reports.on_gone(*effect.key)
             else:
                 remaining.append(effect)
         return remaining

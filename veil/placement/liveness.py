@@ -20,7 +20,7 @@ class MeshLiveness:
         self._present: set[PeerId] = set()
         self._aside: set[PeerId] = set()
 
-    def gone(self, peer: PeerId) -> bool:
+    def is_gone(self, peer: PeerId) -> bool:
         self._refresh()
         return peer not in self._present
 

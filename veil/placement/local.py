@@ -122,11 +122,13 @@ class Local:
 
         A node *stands aside* by saying that it only keeps its replicas (:mod:`veil.mesh.aside`).
         """
-        return self.liveness.stands_aside(peer) or (peer != self.peer and self.liveness.gone(peer) and self.probes_confirm(peer))
+        return self.liveness.stands_aside(peer) or (
+            peer != self.peer and self.liveness.is_gone(peer) and self.probes_confirm(peer)
+        )
 
     def seems_gone(self, peer: PeerId) -> bool:
         """True if the mesh calls ``peer`` gone, or it stands aside. Use it only where a false report is harmless."""
-        return self.liveness.gone(peer) or self.liveness.stands_aside(peer)
+        return self.liveness.is_gone(peer) or self.liveness.stands_aside(peer)
 
     def may_act(self, peer: PeerId, shard: Shard, term: Term) -> bool:
         """True if ``peer`` is one of the shard's coordinators in ``term``, and all ranks above it are gone."""

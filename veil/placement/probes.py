@@ -51,7 +51,7 @@ class PeerProbes:
         members = self.local.committee()
         nodes = self.local.view.nodes().members.keys()
         self._watched = (nodes if self.local.peer in members else nodes & members) - {self.local.peer}
-        gone = sorted(filter(self.local.liveness.gone, self._watched))
+        gone = sorted(filter(self.local.liveness.is_gone, self._watched))
         self._accused = {peer: self._accused.get(peer) or _Accused(now) for peer in gone}
         due = [peer for peer in gone if now >= self._accused[peer].due_s]
         for peer in due:

@@ -91,7 +91,7 @@ class StatusReader:
             if is_free := self.gate.release(sender, claim):
                 self._reports.unheld(key, is_revoked=False)
             if is_free and lease is None and not is_retired and key not in self._coordinator.backlog:
-                self._reports.gone(*key)
+                self._reports.on_gone(*key)
             return is_free
         holder = self.gate.admit(sender, claim, is_moving=renew.moving)
         if holder is not None and not is_retired:

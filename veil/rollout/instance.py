@@ -86,7 +86,7 @@ def desired_of(workload: Obj) -> Desired:
     return replace(desired, strategy=ALL_AT_ONCE, ordered=False) if spec.get("together") else desired
 
 
-def seen(workload: Obj, instances: Iterable[Obj], now_s: float) -> tuple[Desired, list[Observed]]:
+def desired_and_observed(workload: Obj, instances: Iterable[Obj], now_s: float) -> tuple[Desired, list[Observed]]:
     """Returns the desired and the observed state. An Instance counts as ready once it has been ready for ``minReadySeconds``."""
     return desired_of(workload), [settled(workload, instance, now_s) for instance in instances]
 

@@ -51,7 +51,7 @@ def ended(annotations: Mapping[str, str], now: str) -> dict[str, str | None]:
     }
 
 
-def heard(annotations: Mapping[str, str], peer: str, status: InstanceStatus) -> dict[str, str | None]:
+def changes_after_report(annotations: Mapping[str, str], peer: str, status: InstanceStatus) -> dict[str, str | None]:
     """Returns the changes to the annotations when ``peer`` reports ``status`` of the Instance.
 
     Only a Running status counts. All containers run then, so a later start time without a restart means a new pod.

@@ -191,7 +191,7 @@ def _available_verdict(instances: list[Obj], current: list[Obj], replicas: int, 
 def _work_verdicts(work: WorkTally) -> dict[str, _Verdict]:
     """Returns a Job's conditions for a workload that is to end: whether it is done, and whether it never will be."""
     progress = f"{work.succeeded} of {work.wanted} replicas have succeeded"
-    reason = _done(work) if work.is_complete else NOT_ENDED
+    reason = _completion_reason(work) if work.is_complete else NOT_ENDED
     failed = _Verdict(True, work.reason, f"{progress}, and {work.failed} failed permanently")
     return {
         "Complete": _Verdict(work.is_complete, reason, progress),
@@ -199,7 +199,7 @@ def _work_verdicts(work: WorkTally) -> dict[str, _Verdict]:
     }
 
 
-def _done(work: WorkTally) -> str:
+def _completion_reason(work: WorkTally) -> str:
     if work.succeeded < work.wanted:
         return SUCCESS_POLICY
     return ALL_SUCCEEDED if work.wanted else SCALED_TO_ZERO
@@ -209,7 +209,7 @@ def _ended_conditions(work: WorkTally) -> dict[str, _Verdict]:
     """Returns the conditions that the chain's record gives, whatever has become of the Instances."""
     if not work.failed:
         outcome = "all have succeeded" if work.succeeded >= work.wanted else "enough have succeeded"
-        return dict.fromkeys(CONDITIONS, _Verdict(True, _done(work), f"{work.wanted} replicas asked for, {outcome}"))
+        return dict.fromkeys(CONDITIONS, _Verdict(True, _completion_reason(work), f"{work.wanted} replicas asked for, {outcome}"))
     failed = _Verdict(False, REPLICA_FAILED, "a replica has failed permanently")
     return {"Placed": _Verdict(True, REPLICA_FAILED, "nothing is left to be placed"), "Available": failed, "Progressing": failed}
 

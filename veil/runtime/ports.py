@@ -326,7 +326,7 @@ class Runtime(Protocol):
 
     async def stats(self, id: str) -> Stats: ...
 
-    async def written(self, id: str) -> int:
+    async def written_bytes(self, id: str) -> int:
         """Returns the bytes of disk that the container has written to its own root; 0 where it never started. Raises NotFound."""
         ...
 

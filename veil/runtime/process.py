@@ -237,7 +237,7 @@ class ProcessRuntime:
             raise ContainerFailed(f"container {id} is not running", hint="start it first")
         return await asyncio.to_thread(_usage, main.pid)
 
-    async def written(self, id: str) -> int:
+    async def written_bytes(self, id: str) -> int:
         """Returns the bytes in the process's own directory, although it can also write elsewhere."""
         return await asyncio.to_thread(tree_bytes, self._existing(id))
 

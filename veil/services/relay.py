@@ -60,8 +60,8 @@ class Stream(NamedTuple):
         except Failed:
             return
 
-    def held(self) -> bytes:
-        """Returns what has come and was not read yet."""
+    def read_buffered(self) -> bytes:
+        """Reads and returns bytes that have already arrived, without waiting; empty if there are none."""
         reading = self.reader.read(LIMIT_BYTES)
         try:
             reading.send(None)
@@ -125,7 +125,7 @@ class _Room:
     def renew(self) -> None:
         self.frame = memoryview(bytearray(HEAD_BYTES + CHUNK_BYTES))
 
-    def given(self) -> memoryview:
+    def memory_for_read(self) -> memoryview:
         """Returns the memory for one read: only a record's worth while too many connections are full."""
         return self.frame if self.full <= FULL_MAX else self.frame[:RECORD_BYTES]
 
@@ -156,7 +156,7 @@ class _End(asyncio.BufferedProtocol):
 
     def begin(self) -> None:
         """Passes on what the stream has already buffered, before anything else."""
-        while held := memoryview(self.stream.held()):
+        while held := memoryview(self.stream.read_buffered()):
             self.is_read(held)
         if self.stream.reader.at_eof():
             self.eof_received()
@@ -242,7 +242,7 @@ class _Program(_End):
     """Serves a plain connection, whose data ends when the program closes its half."""
 
     def get_buffer(self, sizehint: int) -> memoryview:
-        return _ROOM.given()[HEAD_BYTES:]
+        return _ROOM.memory_for_read()[HEAD_BYTES:]
 
     def buffer_updated(self, nbytes: int) -> None:
         self.other.write_frame(_ROOM.frame[: HEAD_BYTES + nbytes])
@@ -282,7 +282,7 @@ class _Shared(_End):
         self._next = bytearray()
 
     def get_buffer(self, sizehint: int) -> memoryview:
-        return _ROOM.given()
+        return _ROOM.memory_for_read()
 
     def buffer_updated(self, nbytes: int) -> None:
         self.is_read(_ROOM.frame[:nbytes])

@@ -118,9 +118,9 @@ class CarrierSupervisor:
 
     def policies(self, namespace: str) -> Policies:
         """Returns a namespace's NetworkPolicies as they are known now."""
-        return policies_of(self.said(namespace))
+        return policies_of(self.encoded_policies(namespace))
 
-    def said(self, namespace: str) -> bytes:
+    def encoded_policies(self, namespace: str) -> bytes:
         """Returns the NamespacePolicies that a home node has sent last; empty for none.
 
         If the chain has policies and no home node has sent their rules yet, it returns rules that allow nothing.

@@ -24,7 +24,7 @@ def expiry_s(now_s: float) -> int:
     return (int(now_s) // STEP_S + 1) * STEP_S + TICKET_S
 
 
-def give(home: Identity, cluster: ClusterId, namespace: NamespaceId, peer: PeerId, now_s: float) -> Signed:
+def issue_ticket(home: Identity, cluster: ClusterId, namespace: NamespaceId, peer: PeerId, now_s: float) -> Signed:
     """Returns a ticket for ``peer``, which runs an Instance of ``namespace`` (16 bytes)."""
     return sign(home, cluster, ServiceTicket(namespace=namespace, peer=peer, until_s=expiry_s(now_s)))
 

@@ -69,8 +69,8 @@ def parse(text: str, path: Path, known: Collection[str]) -> EnvFile:
     return found
 
 
-def meant(word: str, known: Collection[str]) -> str:
-    """Returns the setting that ``word`` names, also with a slip of the hand; empty for none."""
+def closest_setting(word: str, known: Collection[str]) -> str:
+    """Returns the setting that ``word`` names, even with a typo; empty for none."""
     names = {name.removeprefix("VEIL_"): name for name in known}
     near = difflib.get_close_matches(word.upper().replace("-", "_").removeprefix("VEIL_"), names, 1, 0.85)
     return names[near[0]] if near else ""
@@ -140,7 +140,7 @@ def _at_stake(line: str, above: str, found: EnvFile, known: Collection[str]) -> 
     words = re.findall(r"\w[\w-]*", line)
     if _DECORATION.fullmatch(line) or (words[0] == "export" and all(map(found.values.get, words[1:]))):
         return ""
-    named = [name for word in words if re.search("[_-]", word) and (name := meant(word, known))]
+    named = [name for word in words if re.search("[_-]", word) and (name := closest_setting(word, known))]
     if named:
         return next((name for name in named if name in LIMITS or found.values.get(name)), "")
     if above in LIMITS and _LIKE_A_VALUE.fullmatch(line):

@@ -71,7 +71,7 @@ def _lost_limits(file: env_file.EnvFile, environment: Mapping[str, str]) -> Iter
         if file.values.get(name, "") not in ("", "0") and environment.get(name) == "":
             yield f"{name}: is empty in the environment, which would lift the limit of {file.places[name]}: remove one of them"
     for name in _strays(environment):
-        if environment[name] and env_file.meant(name, settings_by_variable()) in env_file.LIMITS:
+        if environment[name] and env_file.closest_setting(name, settings_by_variable()) in env_file.LIMITS:
             yield f"in the environment, {_unknown(name)}"
 
 

@@ -83,7 +83,7 @@ class SignatureVerifier:
         self.problem = await self._cosign.problem()
         return self.problem
 
-    def known(
+    def poll_verdict(
         self, image: ImageToVerify, signers: tuple[ImageSigner, ...], wake: Callable[[], None] = lambda: None
     ) -> SignatureVerdict | None:
         """Returns the verdict without waiting; None while the first is being found, after which ``wake`` is called.
@@ -106,7 +106,7 @@ class SignatureVerifier:
         if (verdict := self._verdict_without_registry(image, signers)) is not None:
             return verdict
         try:
-            async with self._slots.taken(image.namespace_id, at_most_s=VERIFY_MAX_S):
+            async with self._slots.hold(image.namespace_id, at_most_s=VERIFY_MAX_S):
                 if problem := await self.look_for_cosign():
                     return SignatureVerdict(None, f"{problem} on this node", is_final=False)
                 verdict = await self._ask_registry(image, signers)
@@ -156,7 +156,7 @@ class SignatureVerifier:
         login = await asyncio.to_thread(self._registries.login, image.login, reference, trusted=image.own)
         async with (
             self._registries.source(reference, login, trusted=image.own) as source,
-            aclosing(signatures_of(source, reference.wanted, image.digest)) as all_stored,
+            aclosing(signatures_of(source, reference.digest_or_tag, image.digest)) as all_stored,
         ):
             async for stored in all_stored:
                 count += len(stored.bundles) + stored.others

@@ -63,7 +63,7 @@ class IssuedToken(msgspec.Struct, frozen=True, kw_only=True, tag="veil.token/1")
         """Returns the role of a program's token. That of a session is empty."""
         return self.user.grants[0] if self.user.grants else Grant("")
 
-    def shown(self) -> Obj:
+    def to_api(self) -> Obj:
         """Returns what the API lists, which has no secret."""
         return {
             "name": self.name,

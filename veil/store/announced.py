@@ -7,7 +7,7 @@ from veil.store.projection import EVERY_NAMESPACE, Projection
 from veil.store.rows import Announced, NoticeRow
 from veil.store.weakening import weakened
 from veil.types import rfc3339
-from veil.wire.policy import read_policy, shown
+from veil.wire.policy import policy_fields, read_policy
 
 
 def announcements(projection: Projection) -> list[str]:
@@ -26,6 +26,6 @@ def _change(projection: Projection, row: NoticeRow) -> str:
         policy = read_policy(row.value)
         signers = " and ".join(signer.name for signer in policy.signers) or "none"
         unset = {"leastVersion": "none", "sealedByDefault": "off"}
-        values = {**unset, **shown(policy), "signers": signers, "noticeSeconds": policy.notice_s}
+        values = {**unset, **policy_fields(policy), "signers": signers, "noticeSeconds": policy.notice_s}
         return "the policy has " + ", ".join(f"{name} {values[name]}" for name in weakened(projection.policy(), row.value))
     return "a policy applies that this version cannot read"

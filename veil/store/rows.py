@@ -165,7 +165,7 @@ class OrganisationRow:
         return not (self.witness or self.is_small)
 
     @property
-    def shown(self) -> str:
+    def display_name(self) -> str:
         """Returns its name, or its id while it has none."""
         return self.name or self.id
 

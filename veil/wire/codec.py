@@ -136,10 +136,10 @@ def _converted(value: Any, kind: type[M]) -> M:
 
 
 def _builtins(value: object) -> Any:
-    return msgspec.to_builtins(value, builtin_types=(bytes,), enc_hook=_written)
+    return msgspec.to_builtins(value, builtin_types=(bytes,), enc_hook=_encode_as_text)
 
 
-def _written(value: object) -> str:
+def _encode_as_text(value: object) -> str:
     """Returns the text that stands in a message for a value which CBOR does not have."""
     if isinstance(value, IPv4Network):
         return str(value)
@@ -159,7 +159,7 @@ class _Field(NamedTuple):
 
 
 @cache
-def _known(kind: type[Message]) -> dict[str, _Field]:
+def _fields_by_wire_name(kind: type[Message]) -> dict[str, _Field]:
     """Returns the fields of an ExtensibleMessage by the names under which they are written."""
     return {
         field.encode_name: _Field(
@@ -173,7 +173,7 @@ def _known(kind: type[Message]) -> dict[str, _Field]:
 def _fields(message: Any) -> Fields:
     fields = {name: cbor2.loads(value) for name, value in message.unknown.items()}
     kind: type = type(message)
-    for name, field in _known(kind).items():
+    for name, field in _fields_by_wire_name(kind).items():
         if (value := getattr(message, field.attribute)) != field.default:
             fields[name] = _fields(value) if isinstance(value, ExtensibleMessage) else _builtins(value)
     return fields
@@ -216,7 +216,7 @@ def _require_plain(value: Any, *, most: int) -> None:
 
 def _separate_unknown(fields: Fields, kind: type[ExtensibleMessage]) -> Fields:
     """Returns ``fields`` with those that ``kind`` lacks under ``unknown``. Raises WireInvalid for one that must be understood."""
-    known = _known(kind)
+    known = _fields_by_wire_name(kind)
     sorted_fields: Fields = {"unknown": {}}
     for name, value in fields.items():
         if name in known:

@@ -208,7 +208,7 @@ def has_standby_channel(content: bytes) -> bool:
     return names_channel(content) and read_policy(content).channel_standby
 
 
-def shown(policy: ClusterPolicy) -> dict[str, Any]:
+def policy_fields(policy: ClusterPolicy) -> dict[str, Any]:
     """Returns the policy's fields for users and programs, with the value that counts where it says nothing."""
     fields: dict[str, Any] = {
         "profile": policy.profile,
@@ -233,5 +233,5 @@ def shown(policy: ClusterPolicy) -> dict[str, Any]:
     if policy.sealed_by_default:
         fields["sealedByDefault"] = True
     if policy.signers:
-        fields["signers"] = [signer.shown for signer in policy.signers]
+        fields["signers"] = [signer.display_fields for signer in policy.signers]
     return fields

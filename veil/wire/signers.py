@@ -41,7 +41,7 @@ class TrustedSigner(Message, frozen=True, tag="veil/trusted-signer.1"):
         return (subject, caller) if workflow_repository(subject) else (self.subject, "")
 
     @property
-    def shown(self) -> dict[str, str]:
+    def display_fields(self) -> dict[str, str]:
         """Returns the fields for users and programs."""
         if self.key:
             return {"name": self.name, "key": self.key, "fingerprint": key_fingerprint(self.key)}

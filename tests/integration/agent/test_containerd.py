@@ -211,7 +211,7 @@ async def test_who_holds_too_much_of_the_disk_is_evicted(machine: Machine, monke
             await asyncio.sleep(0.02)
     assert set(await machine.pids()) == {f"{second.key.text}-main"}
     with pytest.raises(NotFound):
-        await machine.runtime.written(f"{first.key.text}-main")
+        await machine.runtime.written_bytes(f"{first.key.text}-main")
     assert await machine.runtime._snapshots.usage(f"{first.key.text}-main") == 0
     assert list(machine.directory.rglob(f"*{first.key.text}*")) == [], "nothing of it is left"
     await machine.until(lambda pids: 6_000_000 <= machine.agent.disk_within_requests_bytes < 9_000_000)

@@ -27,7 +27,7 @@ from veil.runtime.images.registries import Registries
 from veil.runtime.machine.mounts import mount_tmpfs, unmount
 from veil.services.state import Replica, Service, ServiceBackend, Space
 from veil.services.supervisor import CarrierSupervisor
-from veil.services.tickets import give
+from veil.services.tickets import issue_ticket
 from veil.signatures.verifier import SignatureVerifier
 from veil.types import ClusterId, SystemClock
 from veil.wire.codec import encode
@@ -72,7 +72,7 @@ def server(number: int) -> DesiredInstance:
 
 def announce(services: CarrierSupervisor, peer: Identity, instances: list[DesiredInstance]) -> None:
     space = instances[0].key.object_id[:16]
-    ticket = encode(give(peer, CLUSTER, space, peer.peer_id, time.time()))
+    ticket = encode(issue_ticket(peer, CLUSTER, space, peer.peer_id, time.time()))
     backends = [
         ServiceBackend(name=one.workload, object_id=one.key.object_id, targets=(8080,), ready=(Replica(peer.peer_id, 1, 0),))
         for one in instances

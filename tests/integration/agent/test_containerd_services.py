@@ -16,7 +16,7 @@ from veil.identity import Identity
 from veil.services.addresses import POOL
 from veil.services.state import Replica, ServedInstance, Service, ServiceBackend, Space
 from veil.services.supervisor import CarrierSupervisor
-from veil.services.tickets import give
+from veil.services.tickets import issue_ticket
 from veil.types import ClusterId
 from veil.wire.codec import encode
 
@@ -75,7 +75,7 @@ async def test_a_container_finds_a_workload_by_its_name(machine: Machine, servic
                 name="shop",
                 id=second.object_id[:16],
                 homes=(peer.peer_id,),
-                ticket=encode(give(peer, CLUSTER, second.object_id[:16], peer.peer_id, time.time())),
+                ticket=encode(issue_ticket(peer, CLUSTER, second.object_id[:16], peer.peer_id, time.time())),
             )
         ],
         services=[

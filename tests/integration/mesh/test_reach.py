@@ -72,7 +72,7 @@ def test_nothing_is_dialled_for_one_peer_while_another_ones_addresses_are(tmp_pa
                 await go_on.wait()
                 return True
 
-            monkeypatch.setattr(c.host, "answers", answers)
+            monkeypatch.setattr(c.host, "probe_address", answers)
             (here,), (there,) = a.host.addresses(), b.host.addresses()
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(ask, a, c, here)
@@ -101,7 +101,7 @@ def test_the_node_is_told_who_reached_it_and_who_did_not(tmp_path, monkeypatch):
             async def answers(peer, address):
                 return False
 
-            monkeypatch.setattr(c.host, "answers", answers)
+            monkeypatch.setattr(c.host, "probe_address", answers)
             own = Announcer(a.host, (), tell, local=True, registered=a.links.registered, rng=random.Random(1))
             a.nursery.start_soon(own.run)
             await sites.until(lambda: len(said) == 2)

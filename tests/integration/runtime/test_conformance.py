@@ -439,14 +439,14 @@ async def test_what_an_image_takes_is_measured(bench: Bench) -> None:
 
 async def test_what_a_container_writes_is_measured(bench: Bench) -> None:
     await bench.runtime.create(bench.spec("writes", WRITE))
-    before = await bench.runtime.written("writes")
+    before = await bench.runtime.written_bytes("writes")
     assert before < 1 << 20
     await bench.runtime.start("writes")
     assert (await bench.ended("writes")).exit_code == 0
-    assert 3_000_000 <= await bench.runtime.written("writes") < 4_000_000
+    assert 3_000_000 <= await bench.runtime.written_bytes("writes") < 4_000_000
     await bench.runtime.delete("writes")
     with pytest.raises(NotFound):
-        await bench.runtime.written("writes")
+        await bench.runtime.written_bytes("writes")
 
 
 async def test_many_at_once(bench: Bench) -> None:

@@ -109,7 +109,7 @@ async def test_empty_files_count_as_written(
         await runtime.start("many")
         while (await runtime.state("many")).state is ContainerState.RUNNING:
             pass
-        assert 3000 * FILE_LEAST_BYTES <= await runtime.written("many") < 3100 * FILE_LEAST_BYTES
+        assert 3000 * FILE_LEAST_BYTES <= await runtime.written_bytes("many") < 3100 * FILE_LEAST_BYTES
         await runtime.delete("many")
     finally:
         await runtime.close()

@@ -24,7 +24,7 @@ from veil.identity import Identity
 from veil.services.pod_addresses import block_at
 from veil.services.state import STATE, Replica, ServedInstance, Service, ServiceAddress, ServiceBackend, Space
 from veil.services.supervisor import CarrierSupervisor
-from veil.services.tickets import give
+from veil.services.tickets import issue_ticket
 from veil.settings.values import USUAL_POD_NETWORK
 from veil.types import ClusterId, Generation, ReplicaKey, Secret
 from veil.wire.codec import encode
@@ -111,7 +111,7 @@ class Node:
         behind = ServiceBackend(name="db", object_id=DB, ready=tuple(replicas if ready else ()), **fields)
         db = Service(namespace="team-a", name="db", ports=(PORT, ECHO), udp_ports=(ASKED,), workloads=(behind,), entrance=True)
         read = encode(policies) if policies is not None else b""
-        ticket = encode(give(homes, CLUSTER, DB[:16], self.identity.peer_id, time.time()))
+        ticket = encode(issue_ticket(homes, CLUSTER, DB[:16], self.identity.peer_id, time.time()))
         blocks = {str(block_at(USUAL_POD_NETWORK, node.block)): node.identity.peer_id for node in nodes if node.block is not None}
         self.supervisor.learn(
             cluster=CLUSTER,

@@ -5,7 +5,7 @@ import socket
 
 import pytest
 
-from veil.services.carrier.datagrams import HOST_S, Sockets
+from veil.services.carrier.datagrams import ADDRESS_CACHE_S, Sockets
 
 DEADLINE_S = 60.0
 
@@ -19,7 +19,7 @@ async def test_no_datagram_goes_to_an_address_that_the_instance_has_left() -> No
         sockets = Sockets(lambda: next(hosts), port, lambda flow, data: None)
         for data in (b"before", b"between", b"after"):
             sockets.send(1, data)
-            await asyncio.sleep(2 * HOST_S)
+            await asyncio.sleep(2 * ADDRESS_CACHE_S)
         sockets.close()
         for listener, expected in ((after, b"after"), (before, b"before")):
             listener.settimeout(DEADLINE_S)

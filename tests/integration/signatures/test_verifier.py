@@ -157,11 +157,11 @@ async def test_what_passed_needs_no_registry_after_a_restart(
     verdict = await verifier.verify(image, signers)
     assert (verdict.signer, verdict.is_final, "503" in verdict.why) == (None, False, True)
     site.is_away = False
-    assert verifier.known(image, signers, woken.set) is None
+    assert verifier.poll_verdict(image, signers, woken.set) is None
     await asyncio.wait_for(woken.wait(), 120)
     site.is_away = True
     restarted = SignatureVerifier(tmp_path / "verified", Registries(), SystemClock(), Cosign(str(tmp_path)))
-    assert restarted.known(image, signers) == SignatureVerdict(signers[0])
+    assert restarted.poll_verdict(image, signers) == SignatureVerdict(signers[0])
 
 
 async def test_signatures_are_fetched_under_the_rules_of_a_pull(

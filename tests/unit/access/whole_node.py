@@ -298,7 +298,7 @@ async def whole_node(
         for part in (node.protocols.logs, node.protocols.execs):
             part._sessions = sessions  # type: ignore[assignment]
         node.protocols.use._meter = sessions  # type: ignore[assignment]
-        node.protocols.use._disk = Mock(held=AsyncMock(return_value={}))
+        node.protocols.use._disk = Mock(held_bytes=AsyncMock(return_value={}))
         node.upkeep.membership._publish = AsyncMock()  # type: ignore[method-assign]
         world.projection, world.store, world.view = node.state.projection, node.state.store, node.state.view
         await node.work.placement.start()

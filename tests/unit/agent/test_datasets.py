@@ -49,7 +49,7 @@ class Signatures:
         self.signed: set[str] = set()
         self.problem = ""
 
-    def known(self, image: Any, signers: tuple[ImageSigner, ...]) -> SignatureVerdict:
+    def poll_verdict(self, image: Any, signers: tuple[ImageSigner, ...]) -> SignatureVerdict:
         return SignatureVerdict(signers[0] if image.digest in self.signed else None)
 
 

@@ -149,7 +149,7 @@ def test_a_week_of_wild_load_leaves_half_of_the_hourly_limit() -> None:
         loads = [using(chance.choice((5, 100, 100)))] * replicas
         seen = ScaledWorkload(replicas=replicas, requests=REQUESTS, loads=loads, room=budget.room(now_s))
         made = decide(spec(), seen, ScalingHistory(), now_s)
-        budget = GrowthBudget.of([budget.spend(made.replicas - replicas, now_s).shown(now_s), {"veilAllowance": 3}], 8, now_s)
+        budget = GrowthBudget.of([budget.spend(made.replicas - replicas, now_s).to_status(now_s), {"veilAllowance": 3}], 8, now_s)
         added, replicas = added + max(0, made.replicas - replicas), made.replicas
         limited += made.verdicts[LIMITED].reason == "HourlyLimit"
         assert added <= 96 + 4 * now_s / 3600 + 0.5

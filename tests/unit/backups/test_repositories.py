@@ -35,7 +35,7 @@ def parsed(**changed: str) -> ClaimRepository:
     ],
 )
 def test_a_place_is_read_as_restic_reads_it(written: str, meant: str) -> None:
-    assert parsed(RESTIC_REPOSITORY=written).shown == f"{meant}/shop/files"
+    assert parsed(RESTIC_REPOSITORY=written).address == f"{meant}/shop/files"
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from veil.backups.failures import BackupFailed
-from veil.backups.snapshots import UNPROVEN, StoredBackup, chosen, kept, proven_tags, read_snapshots
+from veil.backups.snapshots import UNPROVEN, StoredBackup, backups_to_keep, chosen, proven_tags, read_snapshots
 
 pytestmark = pytest.mark.unit
 
@@ -40,7 +40,7 @@ def test_the_newest_at_a_time_is_chosen() -> None:
 )
 def test_what_stays(series: str, new: int, keep: int, staying: list[int]) -> None:
     all_ = copies(series)
-    assert kept(all_, all_[new], keep) == tuple(all_[number] for number in staying)
+    assert backups_to_keep(all_, all_[new], keep) == tuple(all_[number] for number in staying)
 
 
 @pytest.mark.parametrize(
@@ -58,5 +58,5 @@ def test_the_last_copy_before_a_claim_was_emptied_stays(series: str, sizes: tupl
     all_ = [replace(one, size_bytes=size) for one, size in zip(copies(series), sizes, strict=True)]
     left: tuple[StoredBackup, ...] = ()
     for new in all_:
-        left = kept([*left, new], new, 2)
+        left = backups_to_keep([*left, new], new, 2)
     assert left == tuple(all_[number] for number in staying)

@@ -11,7 +11,7 @@ from veil.cli.connection import NodeConnection
 from veil.cli.instances.pick_instance import running_instance
 from veil.objects.agreed import cluster_policy, key_epoch
 from veil.types import Digest
-from veil.wire.policy import ClusterPolicy, shown, write_policy
+from veil.wire.policy import ClusterPolicy, policy_fields, write_policy
 
 
 @pytest.fixture
@@ -99,7 +99,7 @@ async def test_policy_and_keys_are_read_from_the_node_without_a_directory(
     monkeypatch.delenv("VEIL_DIR", raising=False)
     assert "has not read the policy" in (await veil("policy", "get")).err
     served.store.put(cluster_policy(write_policy(ClusterPolicy()), None, Digest(bytes(32))))
-    assert json.loads((await veil("policy", "get", "-o", "json")).out) == shown(ClusterPolicy())
+    assert json.loads((await veil("policy", "get", "-o", "json")).out) == policy_fields(ClusterPolicy())
     for number, phase in ((10, "Next"), (9, "Active")):
         served.store.put(key_epoch(number, phase, None))
     assert (await veil("key", "list")).out.split() == ["EPOCH", "STATE", "9", "Active", "10", "Prepared"]

@@ -15,7 +15,7 @@ async def starts(count: int, jobs: str) -> list[int]:
     slots, loop = NamespaceSlots(count, "the job"), asyncio.get_running_loop()
 
     async def run(job: str) -> int:
-        async with slots.taken(job.lower(), at_most_s=7200, urgent=job.isupper()):
+        async with slots.hold(job.lower(), at_most_s=7200, urgent=job.isupper()):
             began_s = loop.time()
             await asyncio.sleep(3600)
         return round(began_s / 3600)
@@ -43,7 +43,7 @@ async def test_a_job_that_is_cancelled_frees_its_slot_or_its_place_in_the_queue(
     slots, entered = NamespaceSlots(1, "the job"), []
 
     async def run(namespace: str) -> None:
-        async with slots.taken(namespace, at_most_s=100):
+        async with slots.hold(namespace, at_most_s=100):
             entered.append(namespace)
             await asyncio.sleep(60)
 
@@ -63,7 +63,7 @@ async def test_a_free_slot_goes_to_the_namespace_that_holds_the_fewest() -> None
     slots, entered = NamespaceSlots(5, "the job"), []
 
     async def run(namespace: str, lasts_s: int) -> None:
-        async with slots.taken(namespace, at_most_s=100):
+        async with slots.hold(namespace, at_most_s=100):
             entered.append(namespace)
             await asyncio.sleep(lasts_s)
 
@@ -75,7 +75,7 @@ async def test_a_slot_is_held_for_a_bounded_time_of_which_waiting_is_no_part() -
     slots = NamespaceSlots(1, "the job")
 
     async def run(lasts_s: int, own_limit_s: int | None = None) -> None:
-        async with slots.taken("a", at_most_s=10), asyncio.timeout(own_limit_s):
+        async with slots.hold("a", at_most_s=10), asyncio.timeout(own_limit_s):
             await asyncio.sleep(lasts_s)
 
     late, in_time, own = await asyncio.gather(run(11), run(9), run(9, 1), return_exceptions=True)

@@ -40,11 +40,11 @@ class World:
         self.controller.queue.start()
         for (kind, _, _), obj in self.api.objects.copy().items():
             if kind == "GitSource":
-                self.controller.seen(deepcopy(obj))
+                self.controller.on_changed(deepcopy(obj))
 
     def _changed(self, source: Any, gone: bool) -> None:
         if self.controller is not None:
-            (self.controller.gone if gone else self.controller.seen)(source)
+            (self.controller.on_gone if gone else self.controller.on_changed)(source)
 
     async def stop(self) -> None:
         """Nobody acts any more."""

@@ -88,7 +88,7 @@ async def scene() -> Any:
 
 async def test_a_run_begins_on_time_and_once(scene: Scene) -> None:
     await scene.begin()
-    scene.runs.seen(scene.cronjob())
+    scene.runs.on_changed(scene.cronjob())
     await asyncio.sleep(599)
     assert scene.api.begun == []
     await asyncio.sleep(3)
@@ -100,7 +100,7 @@ async def test_a_run_begins_on_time_and_once(scene: Scene) -> None:
 @pytest.mark.parametrize(("schedule", "minutes"), [("*/10 * * * *", 20), ("10 * * * *", None)])
 async def test_a_run_names_the_next_one_if_that_is_soon(scene: Scene, schedule: str, minutes: int | None) -> None:
     await scene.begin()
-    scene.runs.seen(scene.cronjob(schedule=schedule))
+    scene.runs.on_changed(scene.cronjob(schedule=schedule))
     await asyncio.sleep(602)
     labels = scene.api.objects["Workload", scene.api.begun[0]]["metadata"]["labels"]
     assert labels.get("veil.dev/next-run") == (minutes and f"backup-{NOON_S // 60 + minutes}")
@@ -109,20 +109,20 @@ async def test_a_run_names_the_next_one_if_that_is_soon(scene: Scene, schedule: 
 async def test_a_run_that_is_gone_does_not_begin_again(scene: Scene) -> None:
     """Its time to live was over, or its CronJob keeps none."""
     await scene.begin()
-    scene.runs.seen(scene.cronjob(successfulJobsHistoryLimit=0))
+    scene.runs.on_changed(scene.cronjob(successfulJobsHistoryLimit=0))
     await asyncio.sleep(605)
     scene.api.end(scene.api.begun[0])
     await asyncio.sleep(30)
     assert ("Workload", scene.api.begun[0]) not in scene.api.objects
     await scene.begin()
-    scene.runs.seen(scene.api.objects["CronJob", "backup"])
+    scene.runs.on_changed(scene.api.objects["CronJob", "backup"])
     await asyncio.sleep(300)
     assert len(scene.api.begun) == 1
 
 
 async def test_what_was_missed_begins_late(scene: Scene) -> None:
     await scene.begin()
-    scene.runs.seen(scene.cronjob())
+    scene.runs.on_changed(scene.cronjob())
     scene.api.away = True
     await asyncio.sleep(1300)
     scene.api.away = False
@@ -132,11 +132,11 @@ async def test_what_was_missed_begins_late(scene: Scene) -> None:
 
 async def test_a_node_that_takes_over_knows_of_the_runs(scene: Scene) -> None:
     await scene.begin()
-    scene.runs.seen(scene.cronjob())
+    scene.runs.on_changed(scene.cronjob())
     await asyncio.sleep(605)
     scene.api.objects["CronJob", "backup"].pop("status")
     await scene.begin()
-    scene.runs.seen(scene.api.objects["CronJob", "backup"])
+    scene.runs.on_changed(scene.api.objects["CronJob", "backup"])
     await asyncio.sleep(60)
     assert len(scene.api.begun) == 1
 
@@ -144,9 +144,9 @@ async def test_a_node_that_takes_over_knows_of_the_runs(scene: Scene) -> None:
 async def test_nothing_begins_once_it_is_gone_or_another_node_acts(scene: Scene) -> None:
     cronjob = scene.cronjob()
     await scene.begin()
-    scene.runs.seen(cronjob)
+    scene.runs.on_changed(cronjob)
     await asyncio.sleep(605)
-    scene.runs.gone(cronjob)
+    scene.runs.on_gone(cronjob)
     await asyncio.sleep(1200)
     assert len(scene.api.begun) == 1
 
@@ -154,7 +154,7 @@ async def test_nothing_begins_once_it_is_gone_or_another_node_acts(scene: Scene)
 async def test_a_run_begins_at_its_second_and_looks_are_few(scene: Scene) -> None:
     await scene.begin()
     await asyncio.sleep(3.7)
-    scene.runs.seen(scene.cronjob())
+    scene.runs.on_changed(scene.cronjob())
     await asyncio.sleep(600.05 - 3.7)
     assert len(scene.api.begun) == 1
     assert scene.api.finds <= 600 / LOOK_S + 2
@@ -163,8 +163,8 @@ async def test_a_run_begins_at_its_second_and_looks_are_few(scene: Scene) -> Non
 async def test_one_that_appears_while_it_is_not_found_is_followed(scene: Scene) -> None:
     await scene.begin()
     scene.api.slow_s = 1.0
-    scene.runs.seen({"metadata": {"name": "backup", "namespace": "shop"}})
+    scene.runs.on_changed({"metadata": {"name": "backup", "namespace": "shop"}})
     await asyncio.sleep(0.5)
-    scene.runs.seen(scene.cronjob())
+    scene.runs.on_changed(scene.cronjob())
     await asyncio.sleep(605)
     assert len(scene.api.begun) == 1

@@ -419,7 +419,7 @@ async def test_a_source_that_cannot_be_read_yet_is_waited_for(world: World) -> N
     await world.pass_by()
     assert world.api.status() == {}
     world.api.objects["GitSource", "shop", "site"] = whole
-    world.controller.seen(deepcopy(whole))
+    world.controller.on_changed(deepcopy(whole))
     await world.pass_by(5)
     assert world.api.workloads() == {"a"}
 
@@ -513,7 +513,7 @@ async def test_a_source_that_another_node_acts_for_now_was_not_deleted(world: Wo
     """Its watch says DELETED to this node's controller in both cases."""
     world.api.source(deletionPolicy="Delete")
     await running(world, workload("a"))
-    world.controller.gone(deepcopy(world.api.objects["GitSource", "shop", "site"]))
+    world.controller.on_gone(deepcopy(world.api.objects["GitSource", "shop", "site"]))
     await world.pass_by()
     assert world.api.workloads() == {"a"}
 

@@ -9,7 +9,7 @@ import yaml
 from veil.agent.plan.references import MISSING, in_place
 from veil.errors import ManifestInvalid
 from veil.kube_rules.expansion import environment
-from veil.manifest.references import gathered, missing, references
+from veil.manifest.references import gather_contents, missing_references, references
 from veil.manifest.validation.validate import read
 from veil.types import Obj
 
@@ -56,14 +56,14 @@ def template() -> Any:
 
 
 def test_what_is_named_travels_along() -> None:
-    objects = gathered(template(), find)
+    objects = gather_contents(template(), find)
     assert {(kind, name) for kind, found in objects.items() for name in found} == DATA.keys()
-    assert missing(template(), objects) == []
-    assert [str(one) for one in missing(template(), {"Secret": objects["Secret"]})] == ["ConfigMap web.conf"]
+    assert missing_references(template(), objects) == []
+    assert [str(one) for one in missing_references(template(), {"Secret": objects["Secret"]})] == ["ConfigMap web.conf"]
 
 
 def test_files() -> None:
-    volumes = {volume["name"]: volume for volume in in_place(template(), gathered(template(), find))["volumes"]}
+    volumes = {volume["name"]: volume for volume in in_place(template(), gather_contents(template(), find))["volumes"]}
     assert volumes["conf"]["secret"] == {"files": {"conf.d/web.conf": "x"}, "binary": {}, "defaultMode": 0o640}
     assert volumes["key"]["secret"] == {"files": {"password": "$(ME)"}, "binary": {"der": "/w=="}}
     assert volumes["all"]["secret"]["files"].keys() == {"nginx.conf", "A", "B", "C", "password"}
@@ -82,13 +82,13 @@ def test_a_file_can_have_a_mode_of_its_own() -> None:
       {downwardAPI: {items: [{path: t, mode: 0440, fieldRef: {fieldPath: metadata.labels}}]}}]}}]}"""
     head = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: a}\nspec:\n  template:\n    spec: "
     found = read(head + template)[0]["spec"]["template"]
-    volumes = {volume["name"]: volume["secret"] for volume in in_place(found, gathered(found, find))["volumes"]}
+    volumes = {volume["name"]: volume["secret"] for volume in in_place(found, gather_contents(found, find))["volumes"]}
     assert volumes["a"]["modes"] == {"bin/run.sh": 0o700}
     assert volumes["b"]["modes"] == {"p": 0o400, "t": 0o440}
 
 
 def test_variables_are_what_they_are() -> None:
-    (container,) = in_place(template(), gathered(template(), find))["containers"]
+    (container,) = in_place(template(), gather_contents(template(), find))["containers"]
     assert "envFrom" not in container
     found = environment([(one["name"], one["value"]) for one in container["env"]], {"VEIL_INSTANCE": "web-1-0", "HOME": "/"})
     assert found == {

@@ -100,7 +100,7 @@ def test_what_yaml_1_1_means(text: str, meant: Any) -> None:
     """As go-yaml reads it."""
     found = plain(text)
     assert isinstance(found, Unquoted)
-    assert (type(found.meant), found.meant) == (type(meant), meant)
+    assert (type(found.yaml_1_1_value), found.yaml_1_1_value) == (type(meant), meant)
 
 
 @pytest.mark.parametrize("text", ["1:30", "2024-01-01", "_1", "0x", "1.2.3", "-", ".", "1e999", "٣", "0" * 65])

@@ -62,7 +62,7 @@ async def changed(world: World, live: Obj, new: Obj) -> Obj:
 
 async def finished(world: World, obj: Obj, reason: str = "AllSucceeded") -> Obj:
     live = world.first.store.put(await world.first.writer.apply(valid(obj), None))
-    return await changed(world, {**live, "status": {"ended": WorkOutcome(1, 1, reason, 1_700_000_000).shown()}}, obj)
+    return await changed(world, {**live, "status": {"ended": WorkOutcome(1, 1, reason, 1_700_000_000).to_status()}}, obj)
 
 
 @pytest.mark.simulation(in_ci=True)

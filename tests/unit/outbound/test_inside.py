@@ -81,7 +81,7 @@ def test_the_names_that_a_stranger_sees() -> None:
         kind = "AAAA" if ":" in address else "A"
         answer = dns.message.make_response(question := dns.message.make_query("a.example.", kind))
         answer.answer.append(dns.rrset.from_text("a.example.", 30, "IN", kind, address))
-        return bool(Names([stranger]).shown(question, answer, stranger.address).answer)
+        return bool(Names([stranger]).filter_answer(question, answer, stranger.address).answer)
 
     assert list(filter(is_shown, ALL)) == HERE + PUBLIC
 

@@ -5,7 +5,7 @@ import pytest
 from tests.unit.rollout.objects import NOW, condition, instance, running, workload
 from veil.placement import reasons
 from veil.rollout import trial
-from veil.rollout.instance import STOPPED, new_instance, seen
+from veil.rollout.instance import STOPPED, desired_and_observed, new_instance
 from veil.rollout.plan import next_step
 from veil.rollout.state import RolloutStep
 from veil.rollout.status import withheld_status, workload_status
@@ -19,7 +19,7 @@ def four(**spec: object) -> Obj:
 
 
 def step(of: Obj, instances: list[Obj]) -> RolloutStep:
-    return next_step(*seen(of, instances, 0.0))
+    return next_step(*desired_and_observed(of, instances, 0.0))
 
 
 @pytest.mark.parametrize("more", [{}, {"ordered": True}, {"ordered": True, "parallel": True, "partition": 2}])

@@ -6,7 +6,7 @@ import pytest
 
 from tests.unit.rollout.objects import NOW, condition, instance, running, workload
 from veil.placement import reasons
-from veil.rollout.instance import can_change_plan, seen
+from veil.rollout.instance import can_change_plan, desired_and_observed
 from veil.rollout.plan import next_step
 from veil.rollout.state import RolloutStep
 from veil.rollout.status import workload_status
@@ -23,7 +23,7 @@ RECREATE: Obj = {"strategy": {"type": "Recreate"}}
 def step(replicas: int, there: dict[int, Obj], generation: int = 3, **spec: Any) -> RolloutStep:
     web = workload(replicas, generation)
     web["spec"] |= spec
-    return next_step(*seen(web, [instance(web, replica, **status) for replica, status in there.items()], 0.0))
+    return next_step(*desired_and_observed(web, [instance(web, replica, **status) for replica, status in there.items()], 0.0))
 
 
 def removal(*replicas: int) -> RolloutStep:
@@ -54,9 +54,9 @@ def test_a_daemonset_with_gaps_is_rolled_out_one_by_one() -> None:
     web["spec"] |= {"everyNode": True, "strategy": {"maxSurge": 0, "maxUnavailable": 1}}
     there = [running(web, replica) for replica in (1, 4, 7)]
     for new, old in enumerate((7, 4, 1)):
-        assert next_step(*seen(web, there, 0.0)) == RolloutStep(create=((4, new),), remove=(f"web-3-{old}",))
+        assert next_step(*desired_and_observed(web, there, 0.0)) == RolloutStep(create=((4, new),), remove=(f"web-3-{old}",))
         there = [running(web, new, 4), *there[:-1]]
-    assert not next_step(*seen(web, there, 0.0))
+    assert not next_step(*desired_and_observed(web, there, 0.0))
 
 
 def test_a_high_number_stays_and_scaling_up_fills_the_gaps() -> None:

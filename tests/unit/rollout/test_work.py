@@ -33,7 +33,7 @@ def failed(of: Obj, replica: int) -> Obj:
 
 
 def recorded(of: Obj, reason: str = "AllSucceeded", *, replicas: int = 2, generation: int = 3) -> Obj:
-    return {**of, "status": {"ended": WorkOutcome(generation, replicas, reason, 1_700_000_000).shown()}}
+    return {**of, "status": {"ended": WorkOutcome(generation, replicas, reason, 1_700_000_000).to_status()}}
 
 
 def test_so_many_at_a_time_until_all_are_done() -> None:

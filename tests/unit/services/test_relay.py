@@ -127,11 +127,11 @@ async def test_many_slow_readers_make_all_read_less_at_a_time(monkeypatch: pytes
         work = asyncio.create_task(join(program, far))
         sending = asyncio.create_task(send(client, bytes(SIZE)))
         await until(lambda: _ROOM.full, every_s=0.01)
-        assert len(_ROOM.given()) == RECORD_BYTES
+        assert len(_ROOM.memory_for_read()) == RECORD_BYTES
         await asyncio.gather(sending, send(server, b""), server.reader.read(-1))
         assert await work is RelayOutcome.ENDED
     assert _ROOM.full == 0
-    assert len(_ROOM.given()) > CHUNK_BYTES
+    assert len(_ROOM.memory_for_read()) > CHUNK_BYTES
 
 
 async def test_a_connection_that_ended_well_can_be_given_up_again() -> None:

@@ -7,7 +7,7 @@ from msgspec import structs
 
 from veil.errors import Forbidden, SignatureInvalid, WireInvalid
 from veil.identity import Identity
-from veil.services.tickets import CLOCKS_S, STEP_S, TICKET_S, check, give
+from veil.services.tickets import CLOCKS_S, STEP_S, TICKET_S, check, issue_ticket
 from veil.types import ClusterId, Secret
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.network_policies import CLOSED, EncodedPolicies
@@ -34,7 +34,7 @@ def opened(
 ) -> ServiceOpen:
     fields = {"to": SERVER.peer_id, "at_s": int(NOW_S), "object_id": DB, "generation": 1, "replica": 0, "port": 5432}
     fields |= {"protocol": "TCP", "workload": "w" * 63, "client": ""} | changed
-    ticket = ticket or give(HOME, CLUSTER, DB[:16], CLIENT.peer_id, NOW_S)
+    ticket = ticket or issue_ticket(HOME, CLUSTER, DB[:16], CLIENT.peer_id, NOW_S)
     data = encode(sign(by, CLUSTER, ServiceOpen(ticket=ticket, **fields)))
     assert len(data) < OPEN_MAX_BYTES
     members = {one.peer_id for one in (HOME, CLIENT, SERVER)}
@@ -50,23 +50,23 @@ def test_a_member_with_a_home_nodes_word_is_let_in() -> None:
 
 
 def test_a_ticket_holds_for_an_hour_and_is_the_same_for_a_while() -> None:
-    first = give(HOME, CLUSTER, DB[:16], CLIENT.peer_id, NOW_S // STEP_S * STEP_S)
-    assert first == give(HOME, CLUSTER, DB[:16], CLIENT.peer_id, NOW_S // STEP_S * STEP_S + STEP_S - 1)
+    first = issue_ticket(HOME, CLUSTER, DB[:16], CLIENT.peer_id, NOW_S // STEP_S * STEP_S)
+    assert first == issue_ticket(HOME, CLUSTER, DB[:16], CLIENT.peer_id, NOW_S // STEP_S * STEP_S + STEP_S - 1)
     assert opened(ticket=first, now_s=NOW_S + TICKET_S, at_s=int(NOW_S) + TICKET_S)
 
 
 @pytest.mark.parametrize(
     "wrong",
     [
-        {"ticket": give(CLIENT, CLUSTER, DB[:16], CLIENT.peer_id, NOW_S)},
-        {"ticket": give(HOME, CLUSTER, DB[:16], SERVER.peer_id, NOW_S)},
-        {"ticket": give(HOME, CLUSTER, DB[:16], CLIENT.peer_id, NOW_S - 2 * TICKET_S)},
+        {"ticket": issue_ticket(CLIENT, CLUSTER, DB[:16], CLIENT.peer_id, NOW_S)},
+        {"ticket": issue_ticket(HOME, CLUSTER, DB[:16], SERVER.peer_id, NOW_S)},
+        {"ticket": issue_ticket(HOME, CLUSTER, DB[:16], CLIENT.peer_id, NOW_S - 2 * TICKET_S)},
         {"object_id": object_id("team-b", "db")},
         {
-            "ticket": give(HOME, CLUSTER, object_id("team-b", "")[:16], CLIENT.peer_id, NOW_S),
+            "ticket": issue_ticket(HOME, CLUSTER, object_id("team-b", "")[:16], CLIENT.peer_id, NOW_S),
             "object_id": object_id("team-b", "db"),
         },
-        {"by": OTHER, "ticket": give(HOME, CLUSTER, DB[:16], OTHER.peer_id, NOW_S)},
+        {"by": OTHER, "ticket": issue_ticket(HOME, CLUSTER, DB[:16], OTHER.peer_id, NOW_S)},
         {"at": HOME},
         {"now_s": NOW_S + CLOCKS_S + 1},
     ],
@@ -78,7 +78,7 @@ def test_who_is_refused(wrong: dict[str, Any]) -> None:
 
 
 def test_what_was_changed_or_is_too_long_is_refused() -> None:
-    ticket = give(HOME, CLUSTER, DB[:16], CLIENT.peer_id, NOW_S)
+    ticket = issue_ticket(HOME, CLUSTER, DB[:16], CLIENT.peer_id, NOW_S)
     with pytest.raises(SignatureInvalid):
         opened(ticket=structs.replace(ticket, signature=bytes(64)))
     with pytest.raises(WireInvalid):
@@ -90,7 +90,7 @@ def test_an_answers_size_tells_little(count: int) -> None:
     ready = tuple(ReadyReplica(peer=SERVER.peer_id, generation=1, replica=number) for number in range(count))
     behind = ServiceWorkload(name="db", targets=(5432,), udp_targets=(), ready=ready)
     services = (NamedService(name="db", ports=(5432,), udp_ports=(), named=(), workloads=(behind,)),)
-    ticket = give(HOME, CLUSTER, DB[:16], CLIENT.peer_id, NOW_S)
+    ticket = issue_ticket(HOME, CLUSTER, DB[:16], CLIENT.peer_id, NOW_S)
     answer = ServicesAnswer(services=services, policies=None, ticket=ticket)
     data = PreparedAnswer(services, [*map(encode, services)], None).encoded(ticket)
     assert len(data) % 1024 == 0
@@ -102,7 +102,7 @@ def test_a_prepared_answer_has_the_canonical_bytes_and_their_digest(count: int) 
     """CBOR writes these lengths of an array in three ways."""
     one = NamedService(name="db", ports=(5432,), udp_ports=(), named=(), workloads=())
     prepared = PreparedAnswer([one] * count, [encode(one)] * count, EncodedPolicies((), tuple(map(encode, CLOSED.policies))))
-    ticket = give(HOME, CLUSTER, DB[:16], CLIENT.peer_id, NOW_S)
+    ticket = issue_ticket(HOME, CLUSTER, DB[:16], CLIENT.peer_id, NOW_S)
     answer = decode(prepared.encoded(ticket), ServicesAnswer)
     assert (answer.services, answer.policies, answer.ticket) == ((one,) * count, CLOSED, ticket)
     assert prepared.digest(ticket) == sha256(encode(answer))

@@ -139,7 +139,7 @@ async def test_a_workflows_repository_reaches_the_nodes(
     ((tag, _, _, _, subject, _),) = cbor2.loads(content)[1]["!signers"]
     assert (tag, subject == workflow) == ("veil/trusted-signer.1", not caller), "older nodes read it, and trust no more"
     (trusted,) = read_policy(content).signers
-    assert (trusted.shown["subject"], trusted.shown["repository"]) == (workflow, repository)
+    assert (trusted.display_fields["subject"], trusted.display_fields["repository"]) == (workflow, repository)
     verifier.signed, signed = {(DIGEST, signer)}, signed_images(world, verifier)
     trust(world, trusted)
     await world.far.put(b"root")
@@ -152,7 +152,7 @@ async def test_a_lasting_refusal_is_checked_less_and_less_often(verifier: TableV
     verify, loop = verifier.verify, asyncio.get_running_loop()
     monkeypatch.setattr(verifier, "verify", lambda *question: asked_s.append(loop.time()) or verify(*question))
     for _ in range(250):
-        verifier.known(ImageToVerify(REQUEST.image, DIGEST), (ANN,))
+        verifier.poll_verdict(ImageToVerify(REQUEST.image, DIGEST), (ANN,))
         await asyncio.sleep(10)
     pauses_s = [round(after - before) for before, after in pairwise(asked_s)]
     assert pauses_s == sorted(pauses_s)

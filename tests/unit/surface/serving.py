@@ -130,7 +130,7 @@ def _ended_job() -> Obj:
     job = a_workload("migrate", replicas=1, parallelism=1)
     job["spec"]["template"]["restartPolicy"] = "Never"
     job["metadata"] |= {"uid": "2", "generation": 1}
-    job["status"] = {"ended": WorkOutcome(1, 1, "AllSucceeded", 1_700_000_000).shown()}
+    job["status"] = {"ended": WorkOutcome(1, 1, "AllSucceeded", 1_700_000_000).to_status()}
     return {**job, "status": workload_status(job, [], NOW)}
 
 

@@ -14,9 +14,9 @@ from veil.wire.policy import (
     has_hourly_terms,
     least_version_in,
     names_channel,
+    policy_fields,
     read_policy,
     reads_extensible,
-    shown,
     write_policy,
 )
 
@@ -86,7 +86,7 @@ def test_a_least_version_keeps_everything_else_and_can_be_lifted(least: tuple[in
     for before in (ClusterPolicy(profile="precise"), ClusterPolicy(finality="safe", channel=bytes(20), terms="hours")):
         content = write_policy(changed(before, {"least_version": least}))
         assert least_version_in(content) == least
-        assert shown(read_policy(content)) == shown(before) | {"leastVersion": f"0.{least[1]}.0"}
+        assert policy_fields(read_policy(content)) == policy_fields(before) | {"leastVersion": f"0.{least[1]}.0"}
         assert has_hourly_terms(content) == has_hourly_terms(write_policy(before))
         assert write_policy(changed(read_policy(content), {"least_version": (0, 0, 0)})) == write_policy(before)
 

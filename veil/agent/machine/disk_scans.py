@@ -36,7 +36,7 @@ class DiskScans:
         self._due: set[ReplicaKey] = set()
         self._scanning: asyncio.Task[None] | None = None
 
-    async def held(self, keys: Collection[ReplicaKey]) -> dict[ReplicaKey, int]:
+    async def held_bytes(self, keys: Collection[ReplicaKey]) -> dict[ReplicaKey, int]:
         """Returns the bytes that each Instance holds. One that has ended, or was not scanned yet, is left out."""
         now_s = self._clock.monotonic_s()
         self._scans = {key: scan for key, scan in self._scans.items() if now_s - scan.at_s < FORGOTTEN_S}

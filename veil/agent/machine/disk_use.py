@@ -123,7 +123,7 @@ async def measure(runtime: Runtime, plan: InstancePlan, logs: LogPaths, instance
     containers = {}
     for planned in plan.everything:
         try:
-            written = await runtime.written(planned.spec.id)
+            written = await runtime.written_bytes(planned.spec.id)
         except NotFound:
             written = 0
         containers[planned.name] = written

@@ -197,7 +197,7 @@ class Evictions:
         """Returns why an Instance has to go now; None if it may stay."""
         return self._pending.get(key)
 
-    def done(self, key: ReplicaKey, eviction: Eviction) -> Trouble:
+    def record(self, key: ReplicaKey, eviction: Eviction) -> Trouble:
         """Notes an eviction, and returns when to restart: later each time, unless it went well for long in between."""
         self._pending.pop(key, None)
         now_s, before = self._clock.now_s(), self._pauses.get(key)
@@ -268,12 +268,12 @@ async def _heaviest(
         least, why = EVICTED_MIN_BYTES, "the node's memory is nearly used up and this instance was furthest above its request"
     else:
         least, why = EVICTED_MIN_PIDS, "the node's process ids are nearly used up and this instance had the most"
-    taken = {key: await _taken(runtime, plan, pressure) for key, plan in plans.items()}
+    taken = {key: await _excess_use(runtime, plan, pressure) for key, plan in plans.items()}
     worst = max(taken, key=lambda key: (taken[key], key), default=None)
     return (worst, why) if worst is not None and taken[worst] >= least else None
 
 
-async def _taken(runtime: Runtime, plan: InstancePlan, pressure: Pressure) -> int:
+async def _excess_use(runtime: Runtime, plan: InstancePlan, pressure: Pressure) -> int:
     """Returns the bytes of memory that an Instance uses beyond its request, or all its process ids, which have no request."""
     taken = 0
     for planned in plan.everything:

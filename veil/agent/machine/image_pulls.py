@@ -288,7 +288,7 @@ class ImagePulls:
         if request.template is None and self._slots.would_wait(request.namespace_id):
             with suppress(ImageUnavailable):
                 return await self._runtime.pull(request.image, request.login, PullPolicy.NEVER, trusted=request.own)
-        async with self._slots.taken(request.namespace_id, at_most_s=PULL_MAX_S):
+        async with self._slots.hold(request.namespace_id, at_most_s=PULL_MAX_S):
             return await self._runtime.pull(request.image, request.login, request.policy, trusted=request.own)
 
     async def _pull(self, request: ImageRequest) -> None:

@@ -60,14 +60,14 @@ def _leaving(link: LimitedLink, subnets: str) -> Iterator[str]:
     """Yields the rules for what the Instance sends. No Instance can pose as a database by getting its address or port."""
     yield from (f'iifname "{link.interface}" ip daddr != {subnets} {match} accept' for match in _databases(link, "original"))
     if link.named:
-        yield f'iifname "{link.interface}" ip daddr {_named(link)} {"" if link.incoming else "ct direction original "}accept'
+        yield f'iifname "{link.interface}" ip daddr {_nft_set(link)} {"" if link.incoming else "ct direction original "}accept'
     yield f'iifname "{link.interface}" goto limited_refuse'
 
 
 def _entering(link: LimitedLink) -> Iterator[str]:
     yield from (f'oifname "{link.interface}" {match} accept' for match in _databases(link, "reply"))
     if link.named:
-        yield f'oifname "{link.interface}" ip saddr {_named(link)} {"" if link.incoming else "ct direction reply "}accept'
+        yield f'oifname "{link.interface}" ip saddr {_nft_set(link)} {"" if link.incoming else "ct direction reply "}accept'
     yield f'oifname "{link.interface}" drop'
 
 
@@ -84,5 +84,5 @@ def _to_node(link: LimitedLink, gateway: IPv4Address) -> Iterator[str]:
     yield f'iifname "{link.interface}" goto limited_refuse'
 
 
-def _named(link: LimitedLink) -> str:
+def _nft_set(link: LimitedLink) -> str:
     return f"{{ {', '.join(map(str, link.named))} }}"

@@ -355,7 +355,7 @@ class Networks:
         self._attaching[network.home.name] = network.ports
         try:
             way = await self._choose_way(network)
-            async with self._slots.taken(network.namespace, at_most_s=ATTACH_MAX_S):
+            async with self._slots.hold(network.namespace, at_most_s=ATTACH_MAX_S):
                 await self._attach(network, way)
         finally:
             del self._attaching[network.home.name]

@@ -66,10 +66,10 @@ def narrowed(
             closed.append(namespace)
         else:
             room -= needs[namespace]
-    return _written([chain for namespace in sorted(chains_of) for chain in chains_of[namespace]], closed)
+    return _render_chains([chain for namespace in sorted(chains_of) for chain in chains_of[namespace]], closed)
 
 
-def _written(chains: Iterable[_Chain], closed: Iterable[str]) -> Narrowed:
+def _render_chains(chains: Iterable[_Chain], closed: Iterable[str]) -> Narrowed:
     """Returns the chains as text, with their verdict maps. Workloads with the same rules share a chain."""
     numbers: dict[tuple[str, ...], int] = {}
     leaving: list[str] = []

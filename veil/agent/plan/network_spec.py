@@ -51,7 +51,7 @@ class Network:
     """What policies and other nodes call its workload, if the name is hidden."""
 
     @property
-    def asked(self) -> str:
+    def runtime_setting(self) -> str:
         """What the runtime is asked for: the network namespace's path, or one that it makes."""
         return BRIDGE if self.by_runtime else str(self.home / NAMESPACE)
 

@@ -15,7 +15,7 @@ from veil.kube_rules.expansion import expanded_words, literal
 from veil.kube_rules.selectors import dig
 from veil.manifest.kubernetes.pods import NUMBER, OWN_NAME, POD_RULES, PROBES, expands_as_kubelet
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
-from veil.manifest.references import LOGIN_KEY, ObjectReference, Objects, missing, references, text_of
+from veil.manifest.references import LOGIN_KEY, ObjectReference, Objects, missing_references, references, text_of
 from veil.manifest.validation.rules import LOGIN_FILE
 from veil.types import Obj
 
@@ -33,7 +33,7 @@ _FIELDS = {
 
 def in_place(template: Obj, objects: Objects) -> Obj:
     """Returns ``template`` without references."""
-    if absent := [str(reference) for reference in missing(template, objects)]:
+    if absent := [str(reference) for reference in missing_references(template, objects)]:
         return {**template, MISSING: absent}
     new = {**template, "volumes": [_volume(volume, objects, template) for volume in template.get("volumes") or ()]}
     for kind in ("containers", "initContainers"):
@@ -50,7 +50,7 @@ def _volume(volume: Mapping[str, Any], objects: Objects, template: Obj) -> Obj:
         claim_fields = objects[CLAIM][claim["claimName"]]
         return {"name": volume["name"], "claim": {"name": claim["claimName"], **claim_fields, **read_only}}
     sources = (volume.get("projected") or {}).get("sources") or [volume]
-    if not any(_named(source) or "downwardAPI" in source for source in sources):
+    if not any(_reference_of(source) or "downwardAPI" in source for source in sources):
         return dict(volume)
     files: dict[str, Obj] = {"files": {}, "binary": {}}
     modes: dict[str, int] = {}
@@ -85,13 +85,13 @@ def _own_text(path: str, template: Obj) -> str:
     return "\n".join(f"{key}={json.dumps(str(value), ensure_ascii=False)}" for key, value in sorted(own.items()))
 
 
-def _named(source: Mapping[str, Any]) -> ObjectReference | None:
+def _reference_of(source: Mapping[str, Any]) -> ObjectReference | None:
     return next(references({"volumes": [{"name": "", **source}]}), None)
 
 
 def _files(source: Mapping[str, Any], objects: Objects) -> Iterator[tuple[str, str, str]]:
     """Yields the path, form and content of each file."""
-    reference = _named(source)
+    reference = _reference_of(source)
     if reference is None:
         return
     stored = objects.get(reference.kind, {}).get(reference.name, {})

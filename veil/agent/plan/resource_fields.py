@@ -20,7 +20,7 @@ def reference(given: Obj) -> str:
     return f"$({given['resource']}/{unit}/{given.get('containerName', '')})"
 
 
-def asked(
+def resolve(
     values: Iterable[str],
     own: str,
     figures: Mapping[str, ContainerResources],

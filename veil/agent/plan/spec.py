@@ -387,7 +387,7 @@ def _planned(container: Mapping[str, Any], shared: _Shared) -> Planned:
         memory_bytes=limits.memory_bytes,
         pids=PIDS_MAX,
         guest=not desired.own,
-        network="host" if desired.spec.get("hostNetwork") else "none" if network is None else network.asked,
+        network="host" if desired.spec.get("hostNetwork") else "none" if network is None else network.runtime_setting,
         ports=network.published if network is not None else (),
         host_pid=bool(desired.spec.get("hostPID", False)),
         host_ipc=bool(desired.spec.get("hostIPC", False)),

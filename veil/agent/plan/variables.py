@@ -54,7 +54,7 @@ class InstanceVariables:
     def _resources(self, values: Iterable[str], container: str) -> dict[str, str]:
         resources = self.desired.resources
         written = resources.written if POD_RULES in self.desired.spec else {}
-        return resource_fields.asked(values, container, resources.containers, self.share, written)
+        return resource_fields.resolve(values, container, resources.containers, self.share, written)
 
     def _with_sub_paths(self, container: Obj) -> Obj:
         mounts = [dict(mount) for mount in container.get("volumeMounts") or ()]

@@ -157,7 +157,7 @@ class ContainerProber:
     async def _answer(self, run: _Run, check: Check, probe: Probe) -> bool | None:
         """Returns one probe's result; None if it cannot run. An absent runtime or a full disk is no fault of the container."""
         try:
-            async with self._slots.taken(run.key.namespace_id, at_most_s=probe.timeout_s + RUNTIME_MAX_S):
+            async with self._slots.hold(run.key.namespace_id, at_most_s=probe.timeout_s + RUNTIME_MAX_S):
                 return await self._caller.ask(run.container.id, probe.action, probe.timeout_s)
         except (VeilError, OSError) as error:
             detail = error.message if isinstance(error, VeilError) else error.strerror or ""

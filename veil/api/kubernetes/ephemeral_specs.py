@@ -18,20 +18,20 @@ def with_ephemeral(instance: Obj, container: Obj) -> Obj:
     if is_of_once(instance) and container.get("env"):  # the virtual node writes the values of Secrets there
         container = container | {"env": [{"name": variable["name"], "value": HIDDEN} for variable in container["env"]]}
     annotations = instance["metadata"].get("annotations") or {}
-    text = msgspec.json.encode([annotations.get(IDENTITY_SINCE), [*_written(instance), container]]).decode()
+    text = msgspec.json.encode([annotations.get(IDENTITY_SINCE), [*_recorded_containers(instance), container]]).decode()
     return instance | {"metadata": instance["metadata"] | {"annotations": annotations | {WRITTEN: text}}}
 
 
 def ephemeral_of(instance: Obj, template: Obj) -> list[Obj]:
     """Returns the ephemeral containers of the Instance's present pod, which runs ``template``."""
-    written = _written(instance)
+    written = _recorded_containers(instance)
     own = [*template.get("containers", ()), *template.get("initContainers", ())]
     further = (instance.get("status") or {}).get("containers", [])[len(own) :]
     known = {container["name"] for container in (*own, *written)}
     return written + [{"name": report["name"], "image": ""} for report in further if report["name"] not in known]
 
 
-def _written(instance: Obj) -> list[Obj]:
+def _recorded_containers(instance: Obj) -> list[Obj]:
     annotations = instance["metadata"].get("annotations") or {}
     if WRITTEN not in annotations:
         return []

@@ -72,4 +72,4 @@ def with_last_status(sent: Obj, instance: Obj) -> Obj:
     """Returns a Pod with ``once`` as it has ended, which a watch that lags has not sent yet; anything else as it is."""
     if sent.get("kind") != "Pod" or not is_of_once(instance):
         return sent
-    return sent | {"status": PodStatus(instance["metadata"]["uid"], sent["spec"], instance.get("status") or {}).shown()}
+    return sent | {"status": PodStatus(instance["metadata"]["uid"], sent["spec"], instance.get("status") or {}).to_kubernetes()}

@@ -41,7 +41,7 @@ class PodStatus:
     spec: Obj
     status: Obj
 
-    def shown(self) -> Obj:
+    def to_kubernetes(self) -> Obj:
         inits = [self._container(container, is_init=True) for container in self._inits]
         mains = [self._container(container, is_init=False) for container in self.spec["containers"]]
         lasting = mains + [status for status, init in zip(inits, self._inits, strict=True) if is_sidecar(init)]

@@ -28,7 +28,7 @@ def pod(instance: Obj, workload: Obj | None, revision: Obj | None = None, hosted
     running_workload = revision["spec"]["workload"] if revision and is_older else workload or {}
     template: Obj = (running_workload.get("spec") or {}).get("template") or {}
     status: Obj = instance.get("status") or {}
-    pod_fields = _written(running_workload) if template else hosted or {}
+    pod_fields = _pod_spec_of(running_workload) if template else hosted or {}
     spec = pod_fields | {
         "containers": pod_fields.get("containers") or [{"name": "main", "image": ""}],
         "nodeName": status.get("node", ""),
@@ -44,7 +44,7 @@ def pod(instance: Obj, workload: Obj | None, revision: Obj | None = None, hosted
         number = instance["spec"]["replica"]
         metadata["annotations"] = (metadata.get("annotations") or {}) | {JOB_INDEX: str(number)}
         spec["hostname"] = host_name(f"{instance['spec']['workload']}-{number}")
-    pod_status = PodStatus(metadata["uid"], spec, status).shown()
+    pod_status = PodStatus(metadata["uid"], spec, status).to_kubernetes()
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec, "status": pod_status}
 
 
@@ -66,7 +66,7 @@ def is_deleted(instance: Obj) -> bool:
     return DELETED in (instance["metadata"].get("annotations") or {}) and has_ended(instance)
 
 
-def _written(workload: Obj) -> Obj:
+def _pod_spec_of(workload: Obj) -> Obj:
     """Returns the template and the placement, as far as a Pod has fields for them."""
     spec, owner = workload["spec"], deployments.OWNER._replace(kind=kind_of(workload))
     whole = pod_of(spec["template"], spec.get("placement") or {}, owner.pods_of(workload), owner.ignored_fields(workload))

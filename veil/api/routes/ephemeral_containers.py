@@ -41,7 +41,7 @@ async def answer(request: web.Request, backend: Backend, target: RequestTarget, 
         raise Forbidden(f'User "{caller.username}" cannot {shell}', hint="an ephemeral container is as good as a shell")
     security = PodSecurity(store, caller, target.namespace)
     security.check_session(instance)
-    added = _added(pod, dig(await _wanted(request, pod), ["spec", FIELD]) or [])
+    added = _added(pod, dig(await _requested_pod(request, pod), ["spec", FIELD]) or [])
     admitted = [_admit(container, pod, security, options.validation) for container in added]
     for written, (container, _) in () if options.dry_run else zip(added, admitted, strict=True):
         await backend.sources.execs.add_ephemeral(instance, container, user=caller.person)
@@ -54,7 +54,7 @@ async def answer(request: web.Request, backend: Backend, target: RequestTarget, 
     return response
 
 
-async def _wanted(request: web.Request, pod: Obj) -> Obj:
+async def _requested_pod(request: web.Request, pod: Obj) -> Obj:
     if request.method == "PUT":
         return await object_in(request)
     if request.method == "PATCH":

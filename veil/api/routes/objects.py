@@ -73,14 +73,14 @@ class ObjectRoutes:
                 body = await object_in(request)
                 request[TARGET] = replace(target, name=_name(body))
                 written = await self._verbs.create(self._caller, target, body, options_of(request))
-                return self._written(request, target.kind, written)
+                return self._reply_to_write(request, target.kind, written)
             case ("PUT", True):
                 written = await self._verbs.update(self._caller, target, await object_in(request), options_of(request))
-                return self._written(request, target.kind, written)
+                return self._reply_to_write(request, target.kind, written)
             case ("PATCH", True):
                 form, change = media_type(request), await body_of(request)
                 written = await self._verbs.patch(self._caller, target, form, change, options_of(request))
-                return self._written(request, target.kind, written)
+                return self._reply_to_write(request, target.kind, written)
             case ("DELETE", _):
                 return await self._delete(request, target)
         raise not_allowed()
@@ -173,7 +173,7 @@ class ObjectRoutes:
             await self._backend.restarts.replace(live, grace_s=options.grace_s, user=self._caller.person)
         return last
 
-    def _written(self, request: web.Request, kind: Kind, written: Written) -> web.Response:
+    def _reply_to_write(self, request: web.Request, kind: Kind, written: Written) -> web.Response:
         response = reply(self._rendered(request, kind, written.object), 201 if written.created else 200)
         for text in written.warnings:
             response.headers.add("Warning", warning_header(text))

@@ -41,10 +41,10 @@ class TokenRoutes:
         creator = credential.user.name if credential else self._backend.caller.username
         token, record = await self._tokens.for_program(wish, creator)
         request[CREATED] = {"resource": "tokens", "name": record.name}
-        return reply({**record.shown(), "token": token}, 201)
+        return reply({**record.to_api(), "token": token}, 201)
 
     async def _list(self, request: web.Request) -> web.Response:
-        return reply({"items": [token.shown() for token in self._revocable(request)]})
+        return reply({"items": [token.to_api() for token in self._revocable(request)]})
 
     async def _revoke(self, request: web.Request) -> web.Response:
         _refuse_dry_run(request)
@@ -55,7 +55,7 @@ class TokenRoutes:
             hint = f"did you mean {suggestions}? " if suggestions else did_you_mean(name, revocable)
             raise NotFound(f"there is no token {name} that you may revoke", hint=f"{hint}`veil token list` shows their names")
         await self._tokens.revoke(record)
-        return reply(record.shown())
+        return reply(record.to_api())
 
     def _revocable(self, request: web.Request) -> list[IssuedToken]:
         user, tokens = user_of(request), self._tokens.valid()

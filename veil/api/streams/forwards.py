@@ -218,13 +218,13 @@ class _Streams:
             for frame in self._frames.feed(data):
                 if frame.kind == spdy.GOAWAY:
                     return
-                await self._heard(frame)
+                await self._on_frame(frame)
 
     async def close(self) -> None:
         tasks = list(self._tasks.values())
         await cancel_and_wait(*tasks)
 
-    async def _heard(self, frame: spdy.SpdyFrame) -> None:
+    async def _on_frame(self, frame: spdy.SpdyFrame) -> None:
         if frame.kind == spdy.PING:
             await self._send(spdy.control(spdy.PING, frame.data))
         elif frame.kind == spdy.SYN_STREAM:

@@ -103,7 +103,7 @@ class CeremonyAttempt:
         """True if the dealer committed to ``coin``."""
         return len(coin) == SEED_BYTES and _hash_for("coin", self.peers[dealer], coin) == self.hellos[dealer].coin
 
-    def kept(self, coins: Sequence[SignedHeader]) -> int:
+    def pick_run(self, coins: Sequence[SignedHeader]) -> int:
         """Returns the run whose keys are kept, given all dealers' headers of the step ``coin``.
 
         These headers follow the transcript, which includes the hash of a block that was fixed before the first honest coin was

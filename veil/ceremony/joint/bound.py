@@ -46,7 +46,7 @@ class BoundDealer(ABC):
 
     async def _inquest(self, kept: int) -> CeremonyEnded:
         """Opens the kept run, whose keys are thrown away. Raises CheatProven, or returns what is known without a proof."""
-        assert self.transcript.said(SIGN) is None, "the seed of keys that this dealer has signed is never opened"
+        assert self.transcript.own_statement(SIGN) is None, "the seed of keys that this dealer has signed is never opened"
         seeds = await self._lockstep.announce(CeremonyStep(kind="reopen", run=kept), self.secrets.seeds[kept])
         await self._court.examine("deviation", [*self.transcript.of_run(kept), *seeds])
         answers = self.transcript.whole(CeremonyStep(kind="answer", run=kept))  # twins stop earlier only for a deviation

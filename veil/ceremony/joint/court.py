@@ -97,7 +97,7 @@ class CeremonyCourt:
         coins = self._whole(COIN, headers)
         if opening.step != OPEN or coins is None or opening.follows != digest_of_step(coins):
             return None
-        withheld, kept = opening.says.index(b""), self.attempt.kept(coins)
+        withheld, kept = opening.says.index(b""), self.attempt.pick_run(coins)
         if withheld == kept:
             return None
         return Conviction(opening.dealer, f"withheld its seed of run {withheld + 1}, though run {kept + 1} is the one to keep")

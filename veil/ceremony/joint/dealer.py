@@ -52,7 +52,7 @@ class JointDealer(BoundDealer):
     async def _commit_to_run(self, run: int) -> None:
         """Plays a run up to the digest of this dealer's part. Of a finished run only the seed and the headers stay."""
         step = CeremonyStep(kind="digest", run=run)
-        says = self.transcript.said(step)
+        says = self.transcript.own_statement(step)
         if says is None:
             player = await self._play("play", run)
             says = (sha256(await player.part()),)
@@ -79,19 +79,19 @@ class JointDealer(BoundDealer):
 
         The chain is read once for each of the two. After that the pick is a function of the transcript, whatever the chain does.
         """
-        head = self.transcript.said(HEAD) or ((await self.site.blocks.head()).to_bytes(HEAD_BYTES),)
+        head = self.transcript.own_statement(HEAD) or ((await self.site.blocks.head()).to_bytes(HEAD_BYTES),)
         highest = max(await self._lockstep.announce(HEAD, *head), key=lambda header: header.says)
         block = int.from_bytes(highest.says[0]) + 1
-        (block_hash,) = self.transcript.said(HASH) or (await self._hash_of(block, named_by=highest.dealer),)
+        (block_hash,) = self.transcript.own_statement(HASH) or (await self._hash_of(block, named_by=highest.dealer),)
         if others := [header for header in await self._lockstep.announce(HASH, block_hash) if header.says != (block_hash,)]:
             raise self._ended(
                 f"{self._listed(others)} reported another hash of block {block} than this dealer's chain",
                 others,
                 hint="no run was picked. Compare the block with the other operators, and begin a new ceremony",
             )
-        if self.transcript.said(CHECKED) is None:  # this coin reveals the pick, so any stop from here on is on record
+        if self.transcript.own_statement(CHECKED) is None:  # this coin reveals the pick, so any stop from here on is on record
             self.files.save_stops(self._attempt.name, set(self._attempt.peers) - {self.site.identity.peer_id})
-        return RunPick(self._attempt.kept(await self._lockstep.announce(COIN, self.secrets.coin)), block, block_hash)
+        return RunPick(self._attempt.pick_run(await self._lockstep.announce(COIN, self.secrets.coin)), block, block_hash)
 
     async def _hash_of(self, block: int, *, named_by: int) -> bytes:
         hashes: list[bytes] = []
@@ -131,7 +131,7 @@ class JointDealer(BoundDealer):
 
     async def _make_keys(self, pick: RunPick) -> Draft | None:
         """Returns the draft of the epoch, or None unless all dealers have the same and its keys give the known answer."""
-        if self.transcript.said(CeremonyStep(kind="reopen", run=pick.kept)):
+        if self.transcript.own_statement(CeremonyStep(kind="reopen", run=pick.kept)):
             return None  # the seed is public, so these keys are never signed
         player = await self._play("again", pick.kept)
         parts = await self._lockstep.spread(CeremonyStep(kind="part", run=pick.kept), await player.part())

@@ -112,8 +112,8 @@ class Lockstep:
 
     def _sign(self, step: CeremonyStep, says: tuple[bytes, ...]) -> None:
         """Signs the header once. Two answers from one seed could reveal it, and would convict this dealer."""
-        signed_before = self._transcript.said(step)
-        before = signed_before if signed_before is not None else self._transcript.said(first_time_of(step) or step)
+        signed_before = self._transcript.own_statement(step)
+        before = signed_before if signed_before is not None else self._transcript.own_statement(first_time_of(step) or step)
         if before not in (None, says):
             raise InternalError(
                 f"this dealer now computes other bytes for its {describe_post(step)} than it has signed, and does not send them",

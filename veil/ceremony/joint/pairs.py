@@ -27,7 +27,7 @@ def twins_of(pair: int) -> tuple[int, ...]:
     return tuple(dealer for dealer in range(TWIN_DEALERS) if dealer != pair)
 
 
-def said_for(pair: int, dealer: int, says: Says) -> Says:
+def half_for_pair(pair: int, dealer: int, says: Says) -> Says:
     """Returns the half of a dealer's statement that is about one of its pairs."""
     half = len(says) // 2
     return (says[:half], says[half:])[pairs_of(dealer).index(pair)]
@@ -35,7 +35,7 @@ def said_for(pair: int, dealer: int, says: Says) -> Says:
 
 def disputed(statements: Sequence[Says]) -> list[int]:
     """Returns the pairs whose twins say different things, given each dealer's statement."""
-    return [pair for pair in PAIRS if len({said_for(pair, twin, statements[twin]) for twin in twins_of(pair)}) > 1]
+    return [pair for pair in PAIRS if len({half_for_pair(pair, twin, statements[twin]) for twin in twins_of(pair)}) > 1]
 
 
 def pairing_key(seed: bytes) -> bytes:

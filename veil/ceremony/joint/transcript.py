@@ -29,7 +29,7 @@ class DealerTranscript:
     def header(self, step: CeremonyStep, dealer: int) -> SignedHeader | None:
         return self._steps.get(step, {}).get(dealer)
 
-    def said(self, step: CeremonyStep) -> tuple[bytes, ...] | None:
+    def own_statement(self, step: CeremonyStep) -> tuple[bytes, ...] | None:
         """Returns what this dealer has signed in a step, or None before it has."""
         own = self.header(step, self.me)
         return own.says if own else None

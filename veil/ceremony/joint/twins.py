@@ -11,7 +11,7 @@ from veil.ceremony.joint.attempt import digests_of
 from veil.ceremony.joint.bound import BoundDealer
 from veil.ceremony.joint.lockstep import DuePayload
 from veil.ceremony.joint.mathematics import RunPlayer
-from veil.ceremony.joint.pairs import PAIRS, Says, disputed, pairs_of, said_for, twins_of
+from veil.ceremony.joint.pairs import PAIRS, Says, disputed, half_for_pair, pairs_of, twins_of
 from veil.ceremony.joint.steps import DONE, describe_post
 from veil.ceremony.joint.terms import listed
 from veil.fhe.joint.run import MessageInvalid
@@ -42,7 +42,7 @@ class TwinDealer(BoundDealer):
 
     async def _make_keys(self) -> Draft | None:
         """Returns the draft of the epoch, or None as soon as a check fails."""
-        if self.transcript.said(_REOPEN):
+        if self.transcript.own_statement(_REOPEN):
             return None  # the seed is public, so these keys are never signed
         seeds, context = self._attempt.players_seeds(self.transcript.me, self.secrets.seeds[_RUN]), self._attempt.context(_RUN)
         try:
@@ -101,4 +101,4 @@ class TwinDealer(BoundDealer):
                 twins = listed(self.names, (self._attempt.peers[twin] for twin in twins_of(pair)))
                 self.site.progress.note(f"the pair {twins} disagrees on its {describe_post(step)}")
             raise _TwinsDiffer
-        return [said_for(pair, twin := twins_of(pair)[0], statements[twin]) for pair in PAIRS]
+        return [half_for_pair(pair, twin := twins_of(pair)[0], statements[twin]) for pair in PAIRS]

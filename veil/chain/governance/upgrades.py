@@ -128,7 +128,7 @@ async def role_holders(chain: RegistryChain) -> dict[str, list[Address]]:
     projection = await read_registry(chain)
     try:
         names = {role_id(name): name for name in ROLES}
-        names |= {organisation_role(row.id): f"organisation/{row.shown}" for row in projection.organisations()}
+        names |= {organisation_role(row.id): f"organisation/{row.display_name}" for row in projection.organisations()}
         held = {names.get(role, "0x" + role.hex()): accounts for role, accounts in projection.roles().items()}
     finally:
         projection.close()

@@ -96,7 +96,7 @@ def delete(
                         (of_object(manifest.obj), metadata.get("namespace", ""), metadata["name"], manifest.written_as)
                     )
         else:
-            targets = _named(client, words, where, selector, everything)
+            targets = _find_targets(client, words, where, selector, everything)
         if not targets:
             click.echo("nothing was found to delete", err=True)
         groups = independent_groups(targets, lambda target: (target[0].kind, target[1], target[2]))
@@ -123,7 +123,9 @@ def _kind_of(target: "Doomed") -> str:
     return printed_kind(written_as)
 
 
-def _named(client: "BlockingClient", words: tuple[str, ...], where: str, selector: str, everything: bool) -> "list[Doomed]":
+def _find_targets(
+    client: "BlockingClient", words: tuple[str, ...], where: str, selector: str, everything: bool
+) -> "list[Doomed]":
     from veil.errors import ConfigInvalid
 
     targets, requested = [], names_of(words, kind_needed=True)

@@ -235,8 +235,8 @@ def tally_fields(tally: "CallVotes", organisations: "Sequence[OrganisationRow]")
 
     call = described(tally.call.data)
     for row in organisations:
-        call = call.replace(f"organisation: {row.id}", f"organisation: {row.shown}")
-    votes = [row.shown for row in organisations if row.id in tally.votes]
+        call = call.replace(f"organisation: {row.id}", f"organisation: {row.display_name}")
+    votes = [row.display_name for row in organisations if row.id in tally.votes]
     return {"id": call_id(tally.call)[:8].hex(), "to": tally.call.to, "call": call, "votes": votes, "needed": tally.needed}
 
 

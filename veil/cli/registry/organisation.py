@@ -103,7 +103,7 @@ def expel(which: str, output: str, keystore: Path | str | None, directory: Path)
     async def act() -> dict[str, Any]:
         async with _changing(which, keystore, directory) as (chain, _, row):
             await chain.expel(row.id)
-            return {"organisation": row.shown, "state": "Expelled"}
+            return {"organisation": row.display_name, "state": "Expelled"}
 
     show_change(asyncio.run(act()), output)
 
@@ -122,7 +122,7 @@ def leave(which: str, output: str, keystore: Path | str | None, directory: Path)
     async def act() -> dict[str, Any]:
         async with _changing(which, keystore, directory) as (chain, _, row):
             await chain.leave_cluster(row.id)
-            return {"organisation": row.shown, "state": "Left"}
+            return {"organisation": row.display_name, "state": "Left"}
 
     show_change(asyncio.run(act()), output)
 
@@ -169,13 +169,13 @@ def set_key(
         async with _changing(which, keystore, directory) as (chain, _, row):
             if timelock:
                 call = chain.encode("setOrganisationKey", row.id, account)
-                operation = await call_by_timelock(chain, call, f"offer of the key of {row.shown}", execute=execute)
+                operation = await call_by_timelock(chain, call, f"offer of the key of {row.display_name}", execute=execute)
                 if not execute:
-                    return {"organisation": row.shown, **change_fields(operation, False)}
+                    return {"organisation": row.display_name, **change_fields(operation, False)}
             else:
                 await chain.set_organisation_key(row.id, account)
             key = next((other.key for other in await read_organisations(chain) if other.id == row.id), row.key)
-            return {"organisation": row.shown, "key": key, "state": "Done" if key == account else "Offered"}
+            return {"organisation": row.display_name, "key": key, "state": "Done" if key == account else "Offered"}
 
     show_change(fields := asyncio.run(act()), output)
     if fields["state"] == "Offered":
@@ -199,9 +199,9 @@ def set_seat(which: str, node: str, output: str, keystore: Path | str | None, di
         async with _changing(which, keystore, directory) as (chain, nodes, row):
             seat = next((member for member in nodes if node in (member.name, peer_id_text(member.peer))), None)
             if seat is None:
-                raise NotFound(f"{row.shown} has no member node {node}", hint="see `veil organisation list -o json`")
+                raise NotFound(f"{row.display_name} has no member node {node}", hint="see `veil organisation list -o json`")
             await chain.set_seat(row.id, seat.peer)
-            return {"organisation": row.shown, "seat": seat.name, "state": "Done"}
+            return {"organisation": row.display_name, "seat": seat.name, "state": "Done"}
 
     show_change(asyncio.run(act()), output)
 
@@ -212,7 +212,9 @@ async def _changing(
 ) -> "AsyncIterator[tuple[RegistryChain, list[NodeRow], OrganisationRow]]":
     """Opens the registry, and finds the organisation with its nodes. First it makes sure that the registry stores its record."""
     async with registry_read(directory, keystore) as (chain, projection):
-        row = next((other for other in projection.organisations() if which.lower() in (other.shown, other.id.lower())), None)
+        row = next(
+            (other for other in projection.organisations() if which.lower() in (other.display_name, other.id.lower())), None
+        )
         if row is None:
             raise NotFound(f"there is no organisation {which}", hint="see `veil organisation list`")
         nodes = _nodes(projection, row)

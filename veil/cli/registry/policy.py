@@ -477,9 +477,9 @@ def _policy_of(projection: "Projection") -> "ClusterPolicy":
 
 
 def _show(cluster_policy: "ClusterPolicy", output: str) -> None:
-    from veil.wire.policy import shown
+    from veil.wire.policy import policy_fields
 
-    _print(shown(cluster_policy), output)
+    _print(policy_fields(cluster_policy), output)
 
 
 def _print(fields: dict[str, Any], output: str) -> None:

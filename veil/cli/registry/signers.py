@@ -82,7 +82,7 @@ def signers(connection: NodeConnection, output: str, directory: Path | None) -> 
 
     async def read(directory: Path) -> list[dict[str, str]]:
         async with registry_read(directory, None) as (_, projection):
-            return [signer.shown for signer in signers_in(projection.policy())]
+            return [signer.display_fields for signer in signers_in(projection.policy())]
 
     if directory is not None:
         _print(asyncio.run(read(directory)), output)
@@ -149,7 +149,7 @@ async def _trust(
         BlobStore(directory / "blobs").put(signer.trusted_root)
     async with registry(directory, keystore) as chain:
         await chain.set_policy(content)
-    return [entry.shown for entry in new_policy.signers]
+    return [entry.display_fields for entry in new_policy.signers]
 
 
 def _print(entries: list[dict[str, str]], output: str) -> None:

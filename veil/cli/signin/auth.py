@@ -91,7 +91,7 @@ def can_i(
     if resource.startswith("/"):
         spec = {"nonResourceAttributes": {"verb": verb, "path": resource}}
     else:
-        spec = {"resourceAttributes": {"verb": verb, "namespace": where, "subresource": subresource, **_named(resource)}}
+        spec = {"resourceAttributes": {"verb": verb, "namespace": where, "subresource": subresource, **_parse_resource(resource)}}
     answer = _review(connection, f"{_REVIEWS}/selfsubjectaccessreviews", spec, as_headers)
     click.echo("yes" if answer["allowed"] else f"no - {answer['reason']}")
     if not answer["allowed"]:
@@ -111,7 +111,7 @@ def _impersonation_headers(connection: NodeConnection, user: str, groups: tuple[
     return headers
 
 
-def _named(text: str) -> dict[str, str]:
+def _parse_resource(text: str) -> dict[str, str]:
     """Returns the group, resource and name that ``text`` means. Raises ConfigInvalid for an unknown kind."""
     from veil.client.kinds import NEEDLESS, ROLES, find
 

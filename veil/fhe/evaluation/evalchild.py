@@ -89,7 +89,7 @@ class EvalChild:
         return child
 
     @property
-    def known(self) -> Digest:
+    def known_answer_digest(self) -> Digest:
         """Returns the digest of the known answer, as an epoch names it."""
         return Digest(hashlib.sha256(self.known_answer).digest())
 

@@ -212,7 +212,7 @@ class ChildEvaluator:
                     raise
                 log.warning("%s; trying Concrete alone", error.message)
                 continue
-            if child.known in self._known_answers:
+            if child.known_answer_digest in self._known_answers:
                 log.info("evaluator %d of epoch %d is ready: %s", child.pid, self.epoch, child.engine)
                 self._child, self._engine = child, engine
                 return child

@@ -63,4 +63,4 @@ async def known_answer(material: EpochMaterial) -> tuple[Digest, bytes]:
     engine: EngineChoice = "concrete" if installed.concrete_exists() else "kernel"
     child = await EvalChild.spawn(material, deadline_s=DEADLINE_S, memory_limit_bytes=evaluator.MEMORY_LIMIT_BYTES, engine=engine)
     await child.kill()
-    return child.known, child.known_answer
+    return child.known_answer_digest, child.known_answer

@@ -22,7 +22,7 @@ def changed(
     objects: list[BuiltObject], kustomization: Kustomization, files: CommitFiles, problems: Problems
 ) -> list[BuiltObject]:
     """Returns the objects as the kustomization changes them. A change that has a problem is left out, and the problem kept."""
-    return _Changes(kustomization, files, problems).made(objects)
+    return _Changes(kustomization, files, problems).apply(objects)
 
 
 class _Changes:
@@ -31,7 +31,7 @@ class _Changes:
         self._files = files
         self._problems = problems
 
-    def made(self, objects: list[BuiltObject]) -> list[BuiltObject]:
+    def apply(self, objects: list[BuiltObject]) -> list[BuiltObject]:
         kustomization = self._kustomization
         for path, text in kustomization.items("patchesStrategicMerge"):
             entry = {"patch": text} if "\n" in text else {"path": text}

@@ -40,7 +40,7 @@ def generated(
         for path, entry in kustomization.items(field):
             with problems.collected(kustomization.located, path):
                 objects = _added(
-                    objects, _Generator(kustomization, files, path, entry, kind).made(), entry.get("behavior", "create")
+                    objects, _Generator(kustomization, files, path, entry, kind).generate(), entry.get("behavior", "create")
                 )
     return objects
 
@@ -94,7 +94,7 @@ class _Generator:
         self._entry = entry
         self._kind = kind
 
-    def made(self) -> BuiltObject:
+    def generate(self) -> BuiltObject:
         """Raises InvalidInput, ManifestInvalid and NotFound."""
         entry, origin = self._entry, self._kustomization.origin(self._path)
         general, own = self._kustomization.get("generatorOptions") or {}, entry.get("options") or {}

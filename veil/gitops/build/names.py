@@ -72,7 +72,7 @@ def followed(objects: Sequence[BuiltObject], problems: Problems) -> list[BuiltOb
         for kind, path in _references(obj):
             with problems.collected(obj):
                 candidates = by_name.get((kind, _namespace(kind, obj), str(at(obj.value, path))), [])
-                if candidates and (name := _meant(candidates, obj, path).name) != at(obj.value, path):
+                if candidates and (name := _resolve_reference(candidates, obj, path).name) != at(obj.value, path):
                     obj = obj.put(path, name, obj.origin(path))
         results.append(obj)
     return results
@@ -92,7 +92,7 @@ def _references(obj: BuiltObject) -> Iterator[tuple[str, Path]]:
                 yield kind, place
 
 
-def _meant(others: Sequence[BuiltObject], obj: BuiltObject, path: Path) -> BuiltObject:
+def _resolve_reference(others: Sequence[BuiltObject], obj: BuiltObject, path: Path) -> BuiltObject:
     """Returns the object of ``others`` that a reference in ``obj`` means: the nearest by folder. Raises ManifestInvalid."""
     nearest = max(_nearness(other, obj) for other in others)
     near = [other for other in others if _nearness(other, obj) == nearest]

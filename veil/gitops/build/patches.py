@@ -7,7 +7,7 @@ from typing import Any
 from veil.errors import InvalidInput
 from veil.gitops.build.origins import BuiltObject, Origin, copied, has_metadata
 from veil.gitops.build.problems import invalid
-from veil.gitops.build.targets import named
+from veil.gitops.build.targets import merge_patch_targets
 from veil.kube_rules.kustomize import DELETED, PatchInvalid, merged
 from veil.kube_rules.patches import JSON_PATCH_MAX_OPERATIONS, json_patch
 from veil.manifest.parse import documents
@@ -34,7 +34,7 @@ def the_named(objects: Sequence[BuiltObject], patch: Located, *, all_read: bool)
     metadata = value.get("metadata") if isinstance(value, dict) else None
     if not isinstance(metadata, dict) or "name" not in metadata or "kind" not in value:
         raise invalid(patch, (), "does not say what it changes: give it kind and metadata.name, or a target")
-    matches = named(objects, value)
+    matches = merge_patch_targets(objects, value)
     if len(matches) > 1:
         raise invalid(patch, ("metadata", "name"), _ambiguous(matches, metadata["name"]))
     if not matches and all_read:

@@ -11,7 +11,7 @@ from typing import Any, Protocol
 
 from veil.errors import FieldError, InvalidInput, RenderFailed
 from veil.gitops.owner import Identity
-from veil.gitops.status import named
+from veil.gitops.status import display_name
 from veil.kube_rules.field_paths import Path, fields_of, set_field, value_at
 from veil.manifest.withheld import withheld_from
 from veil.types import Obj
@@ -65,7 +65,7 @@ def with_stored_draws(drawn: Mapping[Identity, Drawn], live: Mapping[Identity, O
     for identity, obj in objects.items():
         if withheld_from(live.get(identity)) & {"spec", "template"}:
             raise RenderFailed(
-                [FieldError("", f"this node cannot read {named(identity)} yet, whose random values have to stay")],
+                [FieldError("", f"this node cannot read {display_name(identity)} yet, whose random values have to stay")],
                 hint="start a home node that can read it, or delete the object to get new values",
             )
         for path, second in drawn[identity].random:

@@ -37,7 +37,7 @@ def targeted(objects: Sequence[BuiltObject], located: Located, path: Path) -> li
     return [obj for obj in objects if all(test(obj) for test in tests)]
 
 
-def named(objects: Sequence[BuiltObject], patch: dict[str, Any]) -> list[BuiltObject]:
+def merge_patch_targets(objects: Sequence[BuiltObject], patch: dict[str, Any]) -> list[BuiltObject]:
     """Returns the objects that a merge patch names by kind and name, and by namespace if it has one.
 
     A name that an object has now means only that object, even if another had it before.

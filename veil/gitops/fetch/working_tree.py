@@ -33,11 +33,11 @@ def build_folder(
     def from_here(file: str) -> str:
         return os.path.relpath(tree.root / file)
 
-    def named(error: FieldError) -> FieldError:
+    def with_path_from_here(error: FieldError) -> FieldError:
         return error._replace(file=from_here(error.file))
 
     def relocated(given: GivenObject) -> GivenObject:
-        verdicts = tuple(verdict._replace(remark=named(verdict.remark)) for verdict in given.verdicts)
+        verdicts = tuple(verdict._replace(remark=with_path_from_here(verdict.remark)) for verdict in given.verdicts)
         return given._replace(file=from_here(given.file), verdicts=verdicts)
 
     scope = BuildScope(path=tree.path_of(folder), name=folder.resolve().name, in_sync=False, namespace=namespace)
@@ -49,13 +49,13 @@ def build_folder(
             except StoredWanted:
                 rendered = render(tree, replace(scope, stored=stored()), servers, RenderPrograms())
         for remark in (*rendered.needless, *rendered.warnings):
-            left_out(str(named(remark)))
+            left_out(str(with_path_from_here(remark)))
         for unit in rendered.units:
             if unit.depends_on:
                 left_out(f"{unit.name}: only a GitSource waits for dependsOn")
         return [relocated(given) for given in rendered.objects]
     except ManifestInvalid as invalid:
-        raise ManifestInvalid([named(error) for error in invalid.errors], hint=invalid.hint) from None
+        raise ManifestInvalid([with_path_from_here(error) for error in invalid.errors], hint=invalid.hint) from None
 
 
 def _repository_of(folder: Path) -> Path:

@@ -16,7 +16,7 @@ from veil.gitops.owned_fields import as_applied
 from veil.gitops.owner import Identity, is_owned
 from veil.gitops.plan import DescribedObject, Facts, SyncPlan, holds_hooks
 from veil.gitops.retention import why_kept
-from veil.gitops.status import digest_of, named
+from veil.gitops.status import digest_of, display_name
 from veil.manifest.schemas import identity_of
 from veil.types import Obj
 
@@ -58,7 +58,7 @@ class HookedRemoval:
                 continue
             if staying := next(filter(self._stays_in_use, stored.objects), None):
                 self.skipped.append(
-                    f"the delete hooks of {stored.unit or 'the folder'} did not run, because {named(staying)} stays"
+                    f"the delete hooks of {stored.unit or 'the folder'} did not run, because {display_name(staying)} stays"
                 )
             else:
                 due[secret] = stored
@@ -80,7 +80,7 @@ class HookedRemoval:
             run = digest_of([self._plan.remove[secret], self._applied, event])  # a removal after a revert is another event
             for hook in stored.by_event[event]:
                 identity = identity_of(hook.obj)
-                where = f"{stored.unit or 'the folder'}, {event}: {named(identity)}"
+                where = f"{stored.unit or 'the folder'}, {event}: {display_name(identity)}"
                 try:
                     ailment = await self._run(identity, hook, run)
                 except VeilError as error:  # its words may quote a secret of a commit that this node has not read

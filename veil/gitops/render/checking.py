@@ -49,7 +49,7 @@ class ObjectCheck:
         first: dict[tuple[str, str, str], BuiltObject] = {}
         for obj in map(_with_hook_name, objects) if self.in_sync else objects:
             with self.problems.collected(obj):
-                if (given := self._given(obj)) is None:
+                if (given := self._check_object(obj)) is None:
                     continue
                 other = first.setdefault(identity_of(given.obj), obj)
                 if other is obj or (obj.kind in ROLE_KINDS and other.value == obj.value):
@@ -63,7 +63,7 @@ class ObjectCheck:
             self._without_roles(built) if self.in_sync else built, key=lambda given: APPLIED_KINDS.index(given.obj["kind"])
         )
 
-    def _given(self, obj: BuiltObject) -> GivenObject | None:
+    def _check_object(self, obj: BuiltObject) -> GivenObject | None:
         kind, name = str(dig(obj.value, ["kind"])), dig(obj.value, ["metadata", "name"])
         if obj.within and (_note(obj, LOCAL_CONFIG) or "false") != "false":
             return None
@@ -73,7 +73,7 @@ class ObjectCheck:
         kinds = ROLE_KINDS if kind in ROLE_KINDS else ANCHORED_KINDS
         if kind == "ReplicaSet" and self.in_sync and not dig(obj.value, ["metadata", "ownerReferences"]):
             self.warnings.append(obj.error(("kind",), _AS_DEPLOYMENT))
-            return self._given(obj.each_draw(lambda value: {**value, "kind": "Deployment"}))
+            return self._check_object(obj.each_draw(lambda value: {**value, "kind": "Deployment"}))
         try:
             valid, verdicts = validate_and_judge(obj, kinds=kinds, in_sync=self.in_sync)
         except ManifestInvalid as error:

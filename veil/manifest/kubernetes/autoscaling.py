@@ -29,7 +29,7 @@ def ours(autoscaler: Obj) -> Obj:
     return {**{name: value for name, value in autoscaler.items() if name != "status"}, "apiVersion": API_VERSION}
 
 
-def shown(autoscaler: Obj) -> Obj:
+def to_kubernetes(autoscaler: Obj) -> Obj:
     """Returns our form as ``autoscaling/v2``, with the fields that its clients require."""
     return {**autoscaler, "apiVersion": V2, "status": {"desiredReplicas": 0, **(autoscaler.get("status") or {})}}
 

@@ -157,7 +157,7 @@ def pod_of(workload: Obj) -> Obj:
 
     Its status says that nothing is known of it yet.
     """
-    pod = OWNER.shown(workload, lambda spec, labels, kept: None)
+    pod = OWNER.to_kubernetes(workload, lambda spec, labels, kept: None)
     template = pod["spec"].get("template") or {"spec": {}}
     spec = {name: value for name, value in template["spec"].items() if name != "identity"}
     if isinstance(name := dig(template, ["metadata", "name"]), str) and workload_name(name) == pod["metadata"]["name"]:

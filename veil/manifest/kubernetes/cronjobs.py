@@ -44,7 +44,7 @@ def ours(cronjob: Obj) -> Obj:
     return {**new, "spec": {**rest, "workload": {**own, "spec": run["spec"]}}}
 
 
-def shown(cronjob: Obj) -> Obj:
+def to_kubernetes(cronjob: Obj) -> Obj:
     """Returns a valid CronJob in Kubernetes' form: the inverse of :func:`ours`."""
     spec = dict(cronjob.get("spec") or {})
     if workload := spec.pop("workload", None):

@@ -56,7 +56,7 @@ def daemonset_of(workload: Obj) -> Obj:
             selector = kept.pop("selector", None)
             spec["selector"] = selector if selects(selector, labels) else {"matchLabels": labels}
 
-    daemonset = OWNER.shown(workload, change)
+    daemonset = OWNER.to_kubernetes(workload, change)
     return daemonset | ({"status": status_of(workload)} if "status" in workload else {})
 
 

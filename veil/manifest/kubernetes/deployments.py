@@ -69,7 +69,7 @@ def deployment_of(workload: Obj) -> Obj:
             selector = kept.pop("selector", None)
             spec["selector"] = selector if selects(selector, labels) else {"matchLabels": labels}
 
-    deployment = OWNER.shown(workload, change)
+    deployment = OWNER.to_kubernetes(workload, change)
     return deployment | ({"status": status_of(workload)} if "status" in workload else {})
 
 

@@ -18,7 +18,7 @@ def ours(budget: Obj) -> Obj:
     return {**{name: value for name, value in budget.items() if name != "status"}, "apiVersion": API_VERSION}
 
 
-def shown(budget: Obj) -> Obj:
+def to_kubernetes(budget: Obj) -> Obj:
     """Returns our form as Kubernetes', with the fields that its clients require."""
     return {**budget, "apiVersion": VERSION, "status": dict.fromkeys(_COUNTS, 0) | (budget.get("status") or {})}
 

@@ -114,7 +114,7 @@ def job_of(workload: Obj, succeeded: Iterable[int] = ()) -> Obj:
         spec |= {name: pod.pop(name) for name in _OPTIONAL if name in pod}
         spec["selector"] = {"matchLabels": {JOB_NAME: workload["metadata"]["name"]}}
 
-    job = OWNER.shown(workload, change)
+    job = OWNER.to_kubernetes(workload, change)
     if (workload.get("spec") or {}).get("everyNode"):
         job["metadata"]["annotations"] = {**job["metadata"].get("annotations", {}), EVERY_NODE: "true"}
     return job | ({"status": status_of(workload, succeeded)} if "status" in workload else {})

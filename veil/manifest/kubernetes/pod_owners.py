@@ -158,7 +158,7 @@ class PodOwner(NamedTuple):
         annotations = {name: note for name, note in annotations.items() if note}
         return {**new, "metadata": {**metadata, "annotations": annotations}, "spec": spec}
 
-    def shown(self, workload: Obj, change: Callable[[Obj, Obj, Obj], None]) -> Obj:
+    def to_kubernetes(self, workload: Obj, change: Callable[[Obj, Obj, Obj], None]) -> Obj:
         """Returns a valid Workload as this kind, without its status: the inverse of :meth:`workload_of`.
 
         ``change`` turns the rest of the spec into this kind's, in place. It also gets the labels of the pods, and the kept fields

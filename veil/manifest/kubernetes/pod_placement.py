@@ -63,7 +63,7 @@ def apart_of(kept: Obj, own: OwnPods, *, wishes: bool) -> list[Obj]:
     return list(meaning.placement.get("apart", ())) if meaning else []
 
 
-def shown(placement: Obj, own: OwnPods, kept: Obj, *, wishes: bool) -> Obj:
+def to_pod_fields(placement: Obj, own: OwnPods, kept: Obj, *, wishes: bool) -> Obj:
     """Returns the fields of a pod: the inverse of :func:`placement_of`. What was written is shown as long as it means the same.
 
     ``wishes`` is true if the pod's spread constraints and preferences are a part of ``placement``, and were not set aside.
@@ -102,7 +102,7 @@ def _fields_for(placement: Obj, labels: Obj) -> Obj:
 def reads_back_as(placement: Obj) -> Obj:
     """Returns what a valid ``placement`` becomes when it is shown as a pod's fields and these are read. It means the same."""
     own = OwnPods({})
-    reread, _ = placement_of(shown(placement, own, {}, wishes=True), own)
+    reread, _ = placement_of(to_pod_fields(placement, own, {}, wishes=True), own)
     annotated = ("policy", "region", "vouchedLabels", "organisations")
     return {name: value for name, value in placement.items() if name in annotated} | reread
 

@@ -13,7 +13,7 @@ from veil.manifest.fates.fields import ignored_in
 from veil.manifest.kubernetes import stand_ins
 from veil.manifest.kubernetes.dataset_volumes import CSI_SCHEMA, from_csi, named_plainly, shown_volume
 from veil.manifest.kubernetes.once import once_field
-from veil.manifest.kubernetes.pod_placement import PLACING, apart_of, placement_of, shown
+from veil.manifest.kubernetes.pod_placement import PLACING, apart_of, placement_of, to_pod_fields
 from veil.manifest.kubernetes.spreading import CONSTRAINTS, KEYS, OwnPods
 from veil.manifest.schemas import Schema
 from veil.manifest.sidecars import is_sidecar
@@ -219,7 +219,7 @@ def pod_of(template: Obj, placement: Obj, own: OwnPods, kept: IgnoredFields) -> 
             ]
     if "volumes" in pod:
         pod["volumes"] = [shown_volume(volume, kept.datasets) for volume in pod["volumes"]]
-    return pod | shown(placement, own, kept.pod, wishes=bool(kept.wishes.get("apart")))
+    return pod | to_pod_fields(placement, own, kept.pod, wishes=bool(kept.wishes.get("apart")))
 
 
 def _shown_container(container: Obj, kept: Obj, kept_pod: Obj) -> Obj:

@@ -136,7 +136,7 @@ def statefulset_of(workload: Obj) -> Obj:
                 is_same = isinstance(written, list) and [_volume(claim) for claim in written] == claims
                 spec[TEMPLATES] = written if is_same else [_claim(volume, written) for volume in claims]
 
-    statefulset = OWNER.shown(workload, change)
+    statefulset = OWNER.to_kubernetes(workload, change)
     return statefulset | ({"status": status_of(workload)} if "status" in workload else {})
 
 

@@ -75,7 +75,7 @@ def ours(claim: Obj) -> Obj:
     return {**{name: value for name, value in claim.items() if name != "status"}, "apiVersion": API_VERSION}
 
 
-def shown(claim: Obj) -> Obj:
+def to_kubernetes(claim: Obj) -> Obj:
     return {**claim, "apiVersion": "v1"}
 
 

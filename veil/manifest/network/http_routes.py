@@ -31,7 +31,7 @@ def ours(route: Obj) -> Obj:
     return ingresses.ours({**route, "kind": ingresses.KIND, "spec": {ROUTE: route.get("spec", {})}})
 
 
-def shown(ingress: Obj) -> Obj:
+def to_http_route(ingress: Obj) -> Obj:
     """Returns an Ingress as an HTTPRoute.
 
     Each parent gets the conditions that tools wait for, once this node has tried to serve the route.
@@ -46,7 +46,7 @@ def shown(ingress: Obj) -> Obj:
         for parent in spec["parentRefs"]
         if own_conditions
     ]
-    return ingresses.shown(ingress) | {"apiVersion": VERSION, "kind": KIND, "spec": spec, "status": {"parents": parents}}
+    return ingresses.to_kubernetes(ingress) | {"apiVersion": VERSION, "kind": KIND, "spec": spec, "status": {"parents": parents}}
 
 
 def written_at(path: Path) -> Path:

@@ -46,7 +46,7 @@ def ours(obj: Obj) -> Obj:
     return {**rest, "apiVersion": API_VERSION}
 
 
-def shown(obj: Obj) -> Obj:
+def to_kubernetes(obj: Obj) -> Obj:
     """Returns an Ingress in Kubernetes' form. Annotations stay on one node, so other nodes make their own from the fields."""
     spec, annotations = obj.get("spec") or {}, obj["metadata"].get("annotations") or {}
     own_fields = {name: spec[name] for name in ("issuer", "redirect") if spec.get(name, True) is not True}

@@ -44,7 +44,7 @@ def explain(located: Located, path: Path, error: Any) -> Iterator[FieldError]:
             parent_schema = error.schema if parent_schema is None else parent_schema
             known = [other for other in parent_schema.get("properties", {}) if other != name]
             suggestion = near(name, known)
-            field_error = located.error((*path, name), f"unknown field{suggestion or _known(known)}")
+            field_error = located.error((*path, name), f"unknown field{suggestion or _known_names_hint(known)}")
             may_show_name = not error.schema.get("x-veil-secret") and (suggestion or _FIELD_NAME.fullmatch(name))
             yield field_error if may_show_name else field_error._replace(path=path_text((*path, MASK)))
     elif error.validator == "required":
@@ -60,7 +60,7 @@ def _message(error: Any, typed: str = "") -> str:
     """Returns the text of one error; ``typed`` is a number as its author wrote it, where that differs."""
     wanted, part = error.validator_value, error.schema
     may_be_secret = part.get("x-veil-secret") and not isinstance(error.instance, bool | None)
-    value = MASK if may_be_secret else typed if typed and not isinstance(error.instance, str) else shown(error.instance)
+    value = MASK if may_be_secret else typed if typed and not isinstance(error.instance, str) else display_value(error.instance)
     messages: dict[str, Callable[[], str]] = {
         "type": lambda: (
             part.get("x-veil-refused") or f"must be {_type_text(wanted)}, not {value}{_quoting_advice(wanted, error.instance)}"
@@ -93,7 +93,7 @@ def _quoting_advice(wanted: str | list[str], value: Any) -> str:
     return ": put it in quotes" if wanted == "string" and isinstance(value, (bool, int, float)) else ""
 
 
-def shown(value: Any) -> str:
+def display_value(value: Any) -> str:
     """Returns a value as JSON, shortened."""
     if isinstance(value, (dict, list)):
         return "an object" if isinstance(value, dict) else "a list"
@@ -108,5 +108,5 @@ def near(name: str, known: Sequence[str]) -> str:
     return f", did you mean {folded[matches[0]]}?" if matches else ""
 
 
-def _known(known: Sequence[str]) -> str:
+def _known_names_hint(known: Sequence[str]) -> str:
     return f": known are {', '.join(known)}" if 0 < len(known) <= 12 else ""

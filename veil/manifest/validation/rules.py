@@ -28,10 +28,10 @@ from veil.manifest.runtime_class import class_of, selecting
 from veil.manifest.schemas import ANCHORED_KINDS, HOMES_KINDS
 from veil.manifest.sidecars import SMALLER, is_sidecar, larger
 from veil.manifest.steering import PLACES, SPEC_FIELDS, has_data, names_claims
-from veil.manifest.validation.explain import shown
+from veil.manifest.validation.explain import display_value
 from veil.manifest.validation.pod_security import template_in
 from veil.manifest.values import gpus
-from veil.manifest.values.container_resources import asked, parse_figure
+from veil.manifest.values.container_resources import parse_figure, reservation_of
 from veil.manifest.values.located import Path
 from veil.types import metadata_of
 from veil.wire.codec import encode
@@ -115,7 +115,7 @@ def broken_rules(obj: dict[str, Any], *, in_file: bool = False) -> Iterator[Brok
         sealed = spec.get("confidential", True)  # the node that writes it fills this in, and judges again
         yield from _volumes(spec["template"], ("spec", "template"), sealed=sealed)
         yield from _users(spec["template"], ("spec", "template"))
-        yield from _named(spec["template"], ("spec", "template"), sealed=sealed)
+        yield from _broken_references(spec["template"], ("spec", "template"), sealed=sealed)
 
 
 def _service(spec: dict[str, Any]) -> Iterator[Broken]:
@@ -213,7 +213,7 @@ def _strategy(strategy: dict[str, Any]) -> Iterator[Broken]:
         if isinstance(figure, str) and not _SHARE.fullmatch(figure):
             yield (
                 ("spec", "strategy", name),
-                f'must be a number of replicas or a share such as "25%", not {shown(figure)}',
+                f'must be a number of replicas or a share such as "25%", not {display_value(figure)}',
             )
     rolling = strategy.get("type", "RollingUpdate") == "RollingUpdate"
     if rolling and strategy.get("maxUnavailable", 0) in _ZERO and strategy.get("maxSurge", 1) in _ZERO:
@@ -246,7 +246,7 @@ def _template(template: dict[str, Any], path: Path) -> Iterator[Broken]:
         yield from _hooks(container, here)
         resources = container.get("resources", {})
         yield from _limits(resources, (*here, "resources"))
-        for name, value in asked(resources).items():
+        for name, value in reservation_of(resources).items():
             totals[name] += parse_figure(name, value)
     for name, total in totals.items():
         if total > QUANTITY_MAX:
@@ -374,9 +374,9 @@ def _secret(secret: dict[str, Any], path: Path, *, sealed: bool) -> Iterator[Bro
     names = {*texts, *binary}
     for name in sorted(names):
         if "//" in name or "\0" in name:
-            yield path, f"{shown(name)} is not a valid path"
+            yield path, f"{display_value(name)} is not a valid path"
         elif (name in texts and name in binary) or not names.isdisjoint(map(str, PurePosixPath(name).parents)):
-            yield path, f"{shown(name)} is at or below the path of another file"
+            yield path, f"{display_value(name)} is at or below the path of another file"
     for name in sorted(secret.get("modes", {}).keys() - names):
         yield (*path, "modes", name), "is not in files or binary"
 
@@ -392,7 +392,7 @@ def _users(template: dict[str, Any], path: Path) -> Iterator[Broken]:
                 yield (*path, kind, index, "securityContext", "runAsGroup"), "needs runAsUser beside it"
 
 
-def _named(template: dict[str, Any], path: Path, *, sealed: bool) -> Iterator[Broken]:
+def _broken_references(template: dict[str, Any], path: Path, *, sealed: bool) -> Iterator[Broken]:
     """Yields what is wrong in how a template names ConfigMaps and Secrets."""
     for reference in () if sealed else dict.fromkeys(references(template)):
         yield path, f"{reference} would be published, because its contents travel with the template: set spec.confidential"

@@ -19,7 +19,7 @@ from veil.manifest.kubernetes.forms import FORMS, in_our_form
 from veil.manifest.kubernetes.shared_names import written_as
 from veil.manifest.parse import ANY_FILE, FileLimits, load
 from veil.manifest.schemas import API_VERSION, DEFAULT_NAMESPACE, KINDS, ROLE_KINDS, Schema, identity_of, is_namespaced, schema
-from veil.manifest.validation.explain import explain, near, shown
+from veil.manifest.validation.explain import display_value, explain, near
 from veil.manifest.validation.roles import NO_TOKENS, read_role
 from veil.manifest.validation.rules import broken_rules
 from veil.manifest.validation.schema_errors import schema_errors
@@ -246,7 +246,7 @@ def _fill(value: Any, part: Schema) -> None:
 def _errors(located: Located, kinds: Sequence[str], *, rules: bool) -> Iterator[FieldError]:
     value = located.value
     if not isinstance(value, dict):
-        yield located.error((), f"must be an object with apiVersion, kind and metadata, not {shown(value)}")
+        yield located.error((), f"must be an object with apiVersion, kind and metadata, not {display_value(value)}")
         return
     type_errors = list(_wrong_type(located, value, kinds))
     yield from type_errors
@@ -273,23 +273,25 @@ def _wrong_type(located: Located, value: Obj, kinds: Sequence[str]) -> Iterator[
         return
     if ".toolkit.fluxcd.io/" in str(version):
         way_out = "follow its folder with a GitSource, or use `veil apply -k`; in a kustomization it needs the program kustomize"
-        yield located.error(("kind",), f"{shown(kind)} of Flux is an instruction, and is not stored: {way_out}")
+        yield located.error(("kind",), f"{display_value(kind)} of Flux is an instruction, and is not stored: {way_out}")
         return
     known = [*kinds, *(form.kind for form in FORMS if form.stored in kinds and form.kind not in kinds)]
     if isinstance(kind, str) and kind not in known and isinstance(version, str) and not version.startswith("veil.dev"):
         suggestion = near(kind, [form.kind for form in FORMS if form.api_version == version and form.kind in known])
         way_out = suggestion or f": leave it out, or write one of {', '.join(known)}"
-        yield located.error(("kind",), f"Veil has no kind {shown(kind)} in {shown(version)}{way_out}")
+        yield located.error(("kind",), f"Veil has no kind {display_value(kind)} in {display_value(version)}{way_out}")
         return
     if "apiVersion" in value and version != API_VERSION:
         versions = [form.api_version for form in FORMS if form.kind == kind and form.stored in kinds]
         versions += [API_VERSION] if kind in kinds or not versions else []
-        yield located.error(("apiVersion",), f"must be {' or '.join(map(shown, versions))}, not {shown(version)}")
+        yield located.error(("apiVersion",), f"must be {' or '.join(map(display_value, versions))}, not {display_value(version)}")
         if API_VERSION not in versions:
             return
     if "kind" not in value:
         yield located.error((), f"kind is missing: one of {', '.join(kinds)}")
     elif kind not in kinds:
-        yield located.error(("kind",), f"unknown kind {shown(kind)}{near(str(kind), known) or ': known are ' + ', '.join(known)}")
+        yield located.error(
+            ("kind",), f"unknown kind {display_value(kind)}{near(str(kind), known) or ': known are ' + ', '.join(known)}"
+        )
     if "apiVersion" not in value and kind not in kinds:
         yield located.error((), f'apiVersion is missing: "{API_VERSION}"')

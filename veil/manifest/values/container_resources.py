@@ -37,7 +37,7 @@ def _format_figure(resource: str, figure: int) -> str:
     return str(figure) if is_gpu(resource) else format_cpu(figure) if resource == "cpu" else format_bytes(figure)
 
 
-def asked(resources: Mapping[str, Any]) -> dict[str, Any]:
+def reservation_of(resources: Mapping[str, Any]) -> dict[str, Any]:
     """Returns what a node sets aside for a container with these ``resources``, and gives it: the limit, else the request."""
     return {**(resources.get("requests") or {}), **(resources.get("limits") or {})}
 
@@ -73,7 +73,9 @@ def written_in(template: Obj) -> ByContainer:
 
 def reserved_in(template: Obj) -> ByContainer:
     """Returns what a node reserves for each container of a valid template, as requests."""
-    reserved = {container["name"]: as_requests(asked(amounts(container.get("resources", {})))) for container in lasting(template)}
+    reserved = {
+        container["name"]: as_requests(reservation_of(amounts(container.get("resources", {})))) for container in lasting(template)
+    }
     return {container["name"]: reserved.get(container["name"], {}) for container in _all_containers(template)}
 
 

@@ -36,7 +36,7 @@ class Unquoted(str):
     __slots__ = ()
 
     @property
-    def meant(self) -> int | float | bool:
+    def yaml_1_1_value(self) -> int | float | bool:
         """Returns the value that the text has in YAML 1.1."""
         if self in WORDS:
             return WORDS[self]

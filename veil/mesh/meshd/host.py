@@ -128,10 +128,10 @@ class _ConnectionEvents(INotifee):
         self._host = host
 
     async def connected(self, network: Any, conn: Any) -> None:
-        self._host.notice(conn.muxed_conn.peer_id)
+        self._host.report_change(conn.muxed_conn.peer_id)
 
     async def disconnected(self, network: Any, conn: Any) -> None:
-        self._host.notice(conn.muxed_conn.peer_id)
+        self._host.report_change(conn.muxed_conn.peer_id)
 
     async def opened_stream(self, network: Any, stream: Any) -> None:
         return
@@ -256,23 +256,25 @@ class Host:
             if peer is None or not self._allowed(peer):
                 await stream.reset()
                 return
-            await handler(Wire(stream, peer, protocol, self._capture, beside=self._open(peer)))
+            await handler(Wire(stream, peer, protocol, self._capture, beside=self._open_connections(peer)))
 
         self._host.set_stream_handler(TProtocol(protocol), on_stream)
 
-    def _open(self, peer: PeerId) -> list[Any]:
+    def _open_connections(self, peer: PeerId) -> list[Any]:
         """Returns the open connections with ``peer``, the oldest first. libp2p also lists those that are ending."""
         return [connection for connection in self._network.get_connections(_id_of(peer)) if not connection.is_closed]
 
     def addresses_of(self, peer: PeerId) -> list[str]:
         """Returns the IP addresses at the other ends of the peer's direct connections."""
-        direct = [connection for connection in self._open(peer) if connection.get_connection_type() is ConnectionType.DIRECT]
+        direct = [
+            connection for connection in self._open_connections(peer) if connection.get_connection_type() is ConnectionType.DIRECT
+        ]
         remotes = [connection.muxed_conn.secured_conn.get_remote_address() for connection in direct]
         return list(dict.fromkeys(str(remote[0]) for remote in remotes if remote is not None))
 
     def connected(self, peer: PeerId) -> bool:
         """True if ``peer`` is connected now. :attr:`on_connection` reports that a moment later."""
-        return bool(self._open(peer))
+        return bool(self._open_connections(peer))
 
     def neighbours(self) -> list[PeerId]:
         """Returns the peers that are connected directly."""
@@ -281,19 +283,19 @@ class Host:
     def is_neighbour(self, peer: PeerId) -> bool:
         """True if ``peer``, which is connected, has a direct connection with this node."""
         return peer not in self._relayed or any(
-            connection.get_connection_type() is ConnectionType.DIRECT for connection in self._open(peer)
+            connection.get_connection_type() is ConnectionType.DIRECT for connection in self._open_connections(peer)
         )
 
     def is_relayed(self, peer: PeerId) -> bool:
         """True if ``peer`` is connected, and new streams to it would pass through a neighbour."""
-        return any(connection.get_connection_type() is ConnectionType.RELAYED for connection in self._open(peer)[-1:])
+        return any(connection.get_connection_type() is ConnectionType.RELAYED for connection in self._open_connections(peer)[-1:])
 
     def is_current(self, wire: Wire) -> bool:
         """True if the stream's connection is open, and its peer has made no other since the stream began.
 
         Peers that dial each other at once have two connections, and each may take another for the newer one.
         """
-        connections = self._open(wire.peer)
+        connections = self._open_connections(wire.peer)
         others = [connection for connection in connections if connection.muxed_conn is not wire.connection]
         return len(others) < len(connections) and all(connection in wire.beside for connection in others)
 
@@ -334,14 +336,14 @@ class Host:
             places.remove(place)
             try:
                 with libp2p_errors(str(place)):
-                    await self._greet(peer, RawConnection(QuickTcp(stream), True))
+                    await self._handshake(peer, RawConnection(QuickTcp(stream), True))
                 return
             except MeshUnavailable as error:
                 await trio.aclose_forcefully(stream)
                 reasons.append(error.message)
         raise MeshUnavailable(f"{peer_id_text(peer)}: {'; '.join(reasons) or 'no known address'}")
 
-    async def answers(self, peer: PeerId, address: str) -> str:
+    async def probe_address(self, peer: PeerId, address: str) -> str:
         """Returns the IP address at which ``peer`` answers a dial of ``address``; empty if it does not.
 
         The connection ends after Noise's handshake.
@@ -367,21 +369,21 @@ class Host:
         try:
             with libp2p_errors(f"{peer_id_text(peer)} over {peer_id_text(wire.peer)}"):
                 if dialled:
-                    await self._greet(peer, connection)
+                    await self._handshake(peer, connection)
                 else:
                     await self._network.upgrade_inbound_raw_conn(connection, Multiaddr("/p2p-circuit"))
         except BaseException:
             await wire.reset()
             raise
 
-    async def _greet(self, peer: PeerId, connection: RawConnection) -> None:
+    async def _handshake(self, peer: PeerId, connection: RawConnection) -> None:
         """Sets up Noise and yamux over a new connection. Raises whatever libp2p does."""
         try:
             with trio.fail_after(HANDSHAKE_TIMEOUT_S):
                 await self._network.upgrade_outbound_raw_conn(connection, _id_of(peer))
         except trio.TooSlowError as error:
             raise MeshUnavailable(f"no handshake with {peer_id_text(peer)} in {HANDSHAKE_TIMEOUT_S} s") from error
-        self.notice(_id_of(peer))
+        self.report_change(_id_of(peer))
 
     async def open(self, peer: PeerId, protocol: str) -> Wire:
         """Returns a new stream over an existing connection. Raises MeshUnavailable or DeadlineExceeded."""
@@ -392,23 +394,23 @@ class Host:
                 stream = await self._host.new_stream(_id_of(peer), [TProtocol(protocol)])
         except trio.TooSlowError as error:
             raise DeadlineExceeded(f"{peer_id_text(peer)}: no stream in {STREAM_OPEN_TIMEOUT_S} s") from error
-        return Wire(stream, peer, protocol, self._capture, beside=self._open(peer))
+        return Wire(stream, peer, protocol, self._capture, beside=self._open_connections(peer))
 
     async def cut_off(self, peer: PeerId) -> None:
         """Ends every connection with ``peer``, live streams included, also when the peer reads nothing."""
         with suppress(MeshUnavailable), libp2p_errors(f"closing {peer_id_text(peer)}"):
-            for connection in self._open(peer):
+            for connection in self._open_connections(peer):
                 await connection.muxed_conn.secured_conn.close()
             await self._network.close_peer(_id_of(peer))
-        self.notice(_id_of(peer))
+        self.report_change(_id_of(peer))
 
-    def notice(self, peer_id: ID) -> None:
+    def report_change(self, peer_id: ID) -> None:
         """Compares a peer's connection with the one that was reported last, and reports a change."""
         peer = _peer_of(peer_id)
         if peer is None:
             return
         self._changed.pop(peer, trio.Event()).set()
-        *earlier, newest = self._open(peer) or [None]
+        *earlier, newest = self._open_connections(peer) or [None]
         if newest is self._newest.get(peer):
             return
         for connection in earlier if self._network.manager.is_running else ():

@@ -148,6 +148,6 @@ class Announcer:
         async with self._trying:
             for address in addresses:
                 with trio.move_on_after(TRY_TIMEOUT_S):
-                    if await self._host.answers(peer, address):
+                    if await self._host.probe_address(peer, address):
                         reached.append(address)
         return Reached(tried=addresses, reached=tuple(reached))

@@ -44,7 +44,7 @@ class Whereabouts:
         answered: dict[str, str] = {}
 
         async def try_(address: str) -> None:
-            answered[address] = await self._host.answers(peer, address)
+            answered[address] = await self._host.probe_address(peer, address)
 
         with trio.move_on_after(TRY_TIMEOUT_S):
             async with trio.open_nursery() as nursery:

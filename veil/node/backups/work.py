@@ -101,7 +101,7 @@ class ClaimWork:
         while answer is None:  # once more for each restore that a backup gives way to
             report_step("waiting for its turn")
             async with (
-                self._slots.taken(namespace, at_most_s=self._slot_max_s, urgent=is_restore),
+                self._slots.hold(namespace, at_most_s=self._slot_max_s, urgent=is_restore),
                 self._claims.in_place(order, own=own),
             ):
                 answer = await (self._restore if is_restore else self._copy)(order, await check_claim(), report_step, own=own)

@@ -139,7 +139,7 @@ class StandstillWatch:
 
     def _silent_names(self) -> tuple[str, ...]:
         silent = _silent_organisations(self._projection, self._mesh)
-        return tuple(sorted(row.shown for row in self._projection.organisations() if row.name and row.id in silent))
+        return tuple(sorted(row.display_name for row in self._projection.organisations() if row.name and row.id in silent))
 
 
 def _live_peers(mesh: Mesh) -> set[PeerId]:

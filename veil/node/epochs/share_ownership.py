@@ -29,7 +29,7 @@ class ShareOwner(Enum):
 
 
 class ShareClaims:
-    """Reads from the registry which journal owns each share. The node publishes :meth:`wanted` with its addresses."""
+    """Reads from the registry which journal owns each share. The node sends :meth:`journals_to_publish` with its addresses."""
 
     def __init__(self, identity: Identity, projection: Projection, journal_id: bytes, caught_up: Callable[[], bool]) -> None:
         self._peer = identity.peer_id
@@ -56,7 +56,7 @@ class ShareClaims:
         """Has the registry name this journal for ``epoch``, unless it names one already."""
         self._claimed.add(epoch)
 
-    def wanted(self) -> tuple[tuple[int, bytes], ...]:
+    def journals_to_publish(self) -> tuple[tuple[int, bytes], ...]:
         """Returns the journal id to publish for each unretired epoch: the registry's, or else this journal's claim."""
         living = {row.epoch for row in self._projection.epochs() if row.active}
         claims = dict.fromkeys(self._claimed, self._journal_id) | self._published_journals()

@@ -64,7 +64,7 @@ class Previews:
         if withheld_from(source):
             raise Forbidden(f"this node cannot read GitSource {name}", hint="ask one of the namespace's home nodes")
         config = unix_config(self._socket)
-        async with self._slots.taken(namespace, at_most_s=PREVIEW_MAX_S + CLOSE_MAX_S), ApiClient(config) as client:
+        async with self._slots.hold(namespace, at_most_s=PREVIEW_MAX_S + CLOSE_MAX_S), ApiClient(config) as client:
             owns = owned_by(self._operator, client)
             repositories = Repositories(self._folder, local=self._git_paths, hosts=self._git_hosts, owns=owns)
             try:

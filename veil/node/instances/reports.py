@@ -35,7 +35,7 @@ from veil.placement.reasons import EVICTED, LISTENING, NODE_LOST, PLACING, START
 from veil.placement.settings import LAN, PlacementSettings
 from veil.rollout.instance import desired_of, new_instance, observed_of, settles_s
 from veil.rollout.names import instance_name
-from veil.rollout.pod_identity import SINGLE_POD, changed, heard, is_of_once
+from veil.rollout.pod_identity import SINGLE_POD, changed, changes_after_report, is_of_once
 from veil.rollout.state import TERMINATING
 from veil.rollout.status import departed_status, withheld_status, workload_status
 from veil.rollout.surplus import surplus_of
@@ -265,7 +265,9 @@ class InstanceReports:
     ) -> None:
         before, spec = instance.get("status", {}), instance["spec"]
         annotations = instance["metadata"].get("annotations") or {}
-        if bound is not None and (changes := heard(annotations, bound.leaf.peer.hex()[-SHORT_PLACE_CHARS:], status)):
+        if bound is not None and (
+            changes := changes_after_report(annotations, bound.leaf.peer.hex()[-SHORT_PLACE_CHARS:], status)
+        ):
             instance = {**instance, "metadata": {**instance["metadata"], "annotations": changed(annotations, changes)}}
         key = _replica_key(workload_id, (spec["generation"], spec["replica"]))
         full_status = self._with_full_message(key, status) if bound is not None else self._with_permissions(instance, key, status)
@@ -372,7 +374,7 @@ class InstanceReports:
         reason, words = self._failure_details.get(key, ("", ""))
         return replace(status, message=words) if reason and reason == status.reason else status
 
-    def gone(self, workload_id: ObjectId, generation: Generation, replica: int) -> None:
+    def on_gone(self, workload_id: ObjectId, generation: Generation, replica: int) -> None:
         """Forgets a replica whose containers are gone, and that is not wanted again."""
         self._failure_details.pop(ReplicaKey(workload_id, generation, replica), None)
         self._remember_report(workload_id, (generation, replica), None)
@@ -461,7 +463,7 @@ class InstanceReports:
         ]
         for observed in surplus_of(desired, alive):
             if not observed.is_placed and observed.replica < desired.replicas:
-                self.gone(workload_id, Generation(observed.generation), observed.replica)
+                self.on_gone(workload_id, Generation(observed.generation), observed.replica)
 
     def _workload_envelope(self, workload_id: ObjectId) -> Envelope | None:
         return _live_envelope(self._projection.object(KINDS["Workload"], workload_id))
@@ -533,7 +535,7 @@ class InstanceReports:
                     obj for obj in instances_of(self._store, self._id_of(key)) if is_of_once(obj) and not is_task(obj)
                 ]:
                     if orphan["spec"]["workload"] == key[1]:  # or it has moved from its alias to its name
-                        self.gone(*replica_of(orphan))
+                        self.on_gone(*replica_of(orphan))
             if workload is None or is_task(workload) or self._refresh(workload):
                 self._due.discard(key)
 

@@ -76,7 +76,7 @@ class _PresentTask:
 
 
 class Slots:
-    """Holds this node's slots, and runs tasks in them. The agent has to call :meth:`status_changed` and :meth:`gone`."""
+    """Holds this node's slots, and runs tasks in them. The agent has to call :meth:`status_changed` and :meth:`on_gone`."""
 
     def __init__(self, node: SlotNode, agent: Agent) -> None:
         self.node = node
@@ -232,7 +232,7 @@ class Slots:
                 self._present[key].status = status
                 self.on_news(key)
 
-    def gone(self, key: ReplicaKey) -> None:
+    def on_gone(self, key: ReplicaKey) -> None:
         if key not in self._present and key not in self.records:
             self.node.on_gone(key)
         elif key not in self._active:

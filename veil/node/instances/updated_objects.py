@@ -19,7 +19,7 @@ from veil.agent.plan.references import MISSING
 from veil.durable import replace_file
 from veil.errors import VeilError
 from veil.identity import Identity, seal
-from veil.manifest.references import ObjectReference, changeable, sealed_generation
+from veil.manifest.references import ObjectReference, changeable_references, sealed_generation
 from veil.node.instances.replicas import template_of
 from veil.store.envelopes import envelope_of
 from veil.store.journal import Binding
@@ -173,7 +173,7 @@ def sealed_spec_of(row: ObjectRow) -> bytes:
 def _sealed_generations(binding: Binding) -> dict[ObjectReference, int]:
     spec = decode(binding.template, Body, max_bytes=BODY_MAX_BYTES).spec
     try:
-        named = (reference for reference in changeable(spec["template"]) if isinstance(reference.name, str))
+        named = (reference for reference in changeable_references(spec["template"]) if isinstance(reference.name, str))
         return {reference: sealed_generation(spec.get("objects") or {}, reference) for reference in named}
     except (KeyError, TypeError, ValueError, AttributeError, OverflowError):  # only its author's node has validated it
         return {}

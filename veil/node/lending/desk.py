@@ -65,7 +65,7 @@ class LendingDesk:
     def _other_organisations(self) -> dict[str, str]:
         """Returns the ids of the other organisations that run nodes, by name."""
         own = organisation_in(self._guests.projection, self._viewpoint.peer)
-        return {row.shown: row.id for row in self._guests.projection.organisations() if not row.witness and row.id != own}
+        return {row.display_name: row.id for row in self._guests.projection.organisations() if not row.witness and row.id != own}
 
     def _organisation_ids(self) -> dict[str, str]:
         """Returns the organisations' ids, by their names and by their operators' accounts."""

@@ -78,7 +78,9 @@ def _slot_node(base: Foundation, state: ClusterState, later_parts: LaterParts, i
         classes=base.classes,
         leaf=leaf,
         life=state.view.life,
-        is_home=lambda peer, key: bool(access.told(TASKS, peer, key.namespace_id)) and access.writes(peer, key.namespace_id),
+        is_home=lambda peer, key: (
+            bool(access.readable_contents(TASKS, peer, key.namespace_id)) and access.writes(peer, key.namespace_id)
+        ),
         is_closed=lambda slot: is_off_duty() or state.viewpoint.status() == "Cordoned" or slot.text in state.guests.book.notices,
         on_status=later_parts.status_changed,
         on_gone=later_parts.instance_gone,
@@ -135,7 +137,7 @@ class MachineHosting:
                 share=lambda: base.lending.share,
                 datasets=self._datasets.guard,
             ),
-            on_gone=lambda key: self.slots.gone(key),
+            on_gone=lambda key: self.slots.on_gone(key),
         )
         self.slots: Slots = Slots(_slot_node(base, state, later_parts, lambda: self.capacity.off_duty), self.agent)
         machine = MachineSize(directory, base.clock)

@@ -271,7 +271,9 @@ class Auditing:
         epoch = self._local.epoch.key_epoch if self._local.epoch else None
         is_in_committee = epoch is not None and epoch.epoch == bound.leaf.epoch and peer in epoch.committee
         namespace = namespace_of(bound.leaf.object_id)
-        if Content.TRANSCRIPTS in self._access.told(AUDIT, peer, namespace, [Party.COMMITTEE] if is_in_committee else []):
+        if Content.TRANSCRIPTS in self._access.readable_contents(
+            AUDIT, peer, namespace, [Party.COMMITTEE] if is_in_committee else []
+        ):
             return encode(answer)
         self._access.check(AUDIT, peer, namespace)
         return encode(answer if isinstance(answer, TakeoverAuditAnswer) else AuditAnswer(bound=answer.bound, transcript=None))

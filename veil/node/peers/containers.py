@@ -89,5 +89,7 @@ class MeshContainers:
         keys = [
             ReplicaKey(ObjectId(workload_id), Generation(generation), replica) for workload_id, generation, replica in replicas
         ]
-        reports = (self._local_reports(key) if self._access.told(CONTAINERS, peer, key.namespace_id) else () for key in keys)
+        reports = (
+            self._local_reports(key) if self._access.readable_contents(CONTAINERS, peer, key.namespace_id) else () for key in keys
+        )
         return encode(ContainersAnswer(replicas=tuple(reports)))

@@ -125,7 +125,7 @@ class MeshLogs:
         reader.idle.cancel()
         reader.idle = self._idle_timer(name)
         chunk = await self._next_chunk(name, reader)
-        if self._is_sibling(peer) or (not reader.for_site and self._access.told(NEXT, peer, reader.namespace)):
+        if self._is_sibling(peer) or (not reader.for_site and self._access.readable_contents(NEXT, peer, reader.namespace)):
             return encode(chunk)
         self._forget(name)
         return encode(LogChunk(data=ENDED, end=True))

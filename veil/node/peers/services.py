@@ -32,7 +32,7 @@ from veil.services.gateway_supervisor import NO_ENTRANCE
 from veil.services.pod_addresses import block_at
 from veil.services.state import DIALS_OUT, Space
 from veil.services.supervisor import CarrierSupervisor
-from veil.services.tickets import expiry_s, give
+from veil.services.tickets import expiry_s, issue_ticket
 from veil.store.names import find_public
 from veil.store.objects import ObjectStore, WatchEvent
 from veil.types import NamespaceId, Obj, PeerId, namespace_of, public_name, rfc3339
@@ -157,8 +157,8 @@ class ServiceDirectory:
             self._tables[namespace].note_written(public_name(event.object))
 
     @property
-    def waits(self) -> bool:
-        """True if home nodes have not answered yet for a namespace that is new here: its Instance may look for others now."""
+    def awaits_first_answer(self) -> bool:
+        """True if no home node has answered yet for a namespace that is new here, and tries are left."""
         return any(name not in self._answers and tries < TRIES_MAX for name, tries in self._tries.items())
 
     async def sync(self) -> None:
@@ -430,7 +430,7 @@ class ServiceDirectory:
             id=namespace,
             homes=homes,
             ticket=ticket,
-            policies=home_answer.policies if home_answer is not None else self._carrier.said(name),
+            policies=home_answer.policies if home_answer is not None else self._carrier.encoded_policies(name),
             open=self._is_open(name),
             blocks=blocks,
             holders=holders,
@@ -473,10 +473,14 @@ class ServiceDirectory:
             raise Forbidden("this node is not a home node of the namespace")
         if self.is_listening:
             return False
-        return bool(self._access.told(request, sender, namespace, [Party.WINNER] if self._names.runs(sender, namespace) else []))
+        return bool(
+            self._access.readable_contents(
+                request, sender, namespace, [Party.WINNER] if self._names.runs(sender, namespace) else []
+            )
+        )
 
     def _ticket(self, namespace: NamespaceId, asker: PeerId) -> Signed:
-        return give(self._identity, self._cluster, namespace, asker, self._clock.now_s())
+        return issue_ticket(self._identity, self._cluster, namespace, asker, self._clock.now_s())
 
 
 def _full_name(obj: Obj) -> tuple[str, str]:

@@ -99,13 +99,15 @@ class MeshUse:
         asked = map(ObjectId, decode(payload, UseQuestion).objects)
         if self._access.are_siblings(self._identity.peer_id, peer):
             return frozenset(asked)
-        return frozenset(workload_id for workload_id in asked if self._access.told(request, peer, namespace_of(workload_id)))
+        return frozenset(
+            workload_id for workload_id in asked if self._access.readable_contents(request, peer, namespace_of(workload_id))
+        )
 
     async def _measure(self, objects: Collection[ObjectId]) -> list[InstanceUse]:
         by_key: dict[ReplicaKey, list[Used]] = {}
         for use in (await self._meter.used(frozenset(objects)))[:CONTAINERS_MAX]:
             by_key.setdefault(use.key, []).append(use)
-        disk_bytes = await self._disk.held(by_key)
+        disk_bytes = await self._disk.held_bytes(by_key)
         return [_instance(key, map(_figures, containers), disk_bytes.get(key)) for key, containers in by_key.items()]
 
 

@@ -184,7 +184,7 @@ class Viewing:
             self._on_keys()
         for workload_id, generation, number in before.replicas - now.replicas:
             if not self._coordinates(workload_id):
-                self._reports.gone(workload_id, Generation(generation), number)
+                self._reports.on_gone(workload_id, Generation(generation), number)
         for workload in now.workloads():
             workload_id = ObjectId(workload.object_id)
             held = self._reports.holders.places_of(workload_id)

@@ -87,7 +87,9 @@ class MeshFailureDetails:
 
     async def _serve(self, peer: PeerId, payload: bytes) -> bytes:
         asked = map(ObjectId, decode(payload, WordsQuestion).objects)
-        readable = {workload_id for workload_id in asked if self._access.told(WORDS, peer, namespace_of(workload_id))}
+        readable = {
+            workload_id for workload_id in asked if self._access.readable_contents(WORDS, peer, namespace_of(workload_id))
+        }
         details = [
             ReplicaWords(object_id=key.object_id, generation=key.generation, replica=key.replica, reason=reason, words=words)
             for key, (reason, words) in self._local_details().items()

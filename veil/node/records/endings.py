@@ -99,7 +99,7 @@ class Endings:
 
         Raises LimitExceeded where the released envelope has no room: then the work is done again when its node leaves.
         """
-        status = {**(workload.get("status") or {}), RECORD: record.shown()}
+        status = {**(workload.get("status") or {}), RECORD: record.to_status()}
         await self._apply(Admitted.of({**workload, "status": status}), workload)
 
 

@@ -226,7 +226,7 @@ class KeyRenewer:
         begun, prepared = self._seat.ledger.begun, self._member.projection.next_epoch()
         if begun and not begun.made:
             return await self._seat.make(begun, statuses)
-        made = begun.made if begun else statuses.made()
+        made = begun.made if begun else statuses.agreed_digest()
         if prepared and prepared.digest != made:
             if self._seats and not self._are_members(decode_epoch(await self._member.mesh.get(prepared.digest)).committee):
                 return await self._handover.withdraw(prepared)

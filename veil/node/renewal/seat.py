@@ -87,7 +87,7 @@ class OwnSeat:
         """Deals, or waits for the epoch that all dealers name."""
         if self._peer in begun.plan.dealers:
             return self.dealer.advance(begun, statuses)
-        if made := statuses.made():
+        if made := statuses.agreed_digest():
             await planned_epoch(self._member, begun.plan, made)
             self.ledger.update(replace(begun, made=made))
         return statuses.dealers_verdict()

@@ -92,7 +92,7 @@ class CommitteeStatuses:
             return False
         return isinstance(report, SealingReport) and (report.epoch, report.parameters) == (self.plan.epoch, self.plan.parameters)
 
-    def made(self) -> bytes:
+    def agreed_digest(self) -> bytes:
         """Returns the digest of the epoch that all dealers have made; empty until they name the same."""
         digests = {self.heard[peer].made if peer in self.heard else b"" for peer in self.plan.dealers}
         epoch_digest = digests.pop()

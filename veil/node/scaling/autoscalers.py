@@ -117,7 +117,7 @@ class Autoscalers:
             return
         autoscalers, previous = self._store.list(KIND, namespace), self._states[namespace]
         statuses = [autoscaler.get("status") or {} for autoscaler in autoscalers]
-        statuses += [self._budgets[namespace].shown(now_s)] if namespace in self._budgets else []
+        statuses += [self._budgets[namespace].to_status(now_s)] if namespace in self._budgets else []
         self._budgets[namespace] = GrowthBudget.of(statuses, self._view.policy().replicas_per_hour, now_s)
         self._states[namespace], steps, promised = {}, [], 0
         for autoscaler in autoscalers:
@@ -194,7 +194,7 @@ class Autoscalers:
         return rescaled(step.decision)
 
     def _show(self, autoscaler: Obj, verdicts: Mapping[str, ScalingVerdict], fields: Obj, now_s: float) -> None:
-        spent = self._budgets[autoscaler["metadata"]["namespace"]].shown(now_s)
+        spent = self._budgets[autoscaler["metadata"]["namespace"]].to_status(now_s)
         self._statuses.show(autoscaler, status_of(autoscaler, verdicts, fields | spent, now_s))
 
 

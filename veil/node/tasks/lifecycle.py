@@ -82,7 +82,7 @@ class TaskLifecycle:
         put = [relabelled for run in runs if (relabelled := _with_pod_labels(run, task)) != run]
         status = task["status"]
         if not desired.is_over and (reason := result(task, runs)):
-            status = status | {RECORD: WorkOutcome(desired.generation, desired.replicas, reason, int(now_s)).shown()}
+            status = status | {RECORD: WorkOutcome(desired.generation, desired.replicas, reason, int(now_s)).to_status()}
             if unfinished := [run for run, observed in zip(runs, observations, strict=True) if not observed.has_ended]:
                 return [task | {"status": status}], unfinished
         updated = task | {"status": workload_status(task | {"status": status}, runs, rfc3339(now_s))}

@@ -10,7 +10,7 @@ from veil.errors import InvalidInput
 from veil.manifest.kubernetes.task_pools import POOL, SLOTS_MAX, bounds_of, broken, is_pool
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.kubernetes.volume_claims import ONE_POD
-from veil.manifest.references import missing
+from veil.manifest.references import missing_references
 from veil.manifest.withheld import withheld_from
 from veil.node.instances.location import leaf_of
 from veil.node.instances.replicas import instances_of
@@ -145,7 +145,7 @@ class TaskQueues:
         if why := obstacle(pool, Shape(task["spec"], size)):
             return NO_SLOT, f"{pool_title} has changed, and {why}"
         contents = contents_for(task, self._store)
-        if absent := missing(task["spec"]["template"], contents):
+        if absent := missing_references(task["spec"]["template"], contents):
             return OBJECT_MISSING, f"its namespace has no {absent[0]}"
         if any(claim.get(ONE_POD) for claim in contents.get(CLAIM, {}).values()):
             return NO_SLOT, f"tasks share the claims of {pool_title}, and one is ReadWriteOncePod: use ReadWriteMany"

@@ -7,7 +7,7 @@ import uuid
 
 from veil.errors import LimitExceeded
 from veil.manifest.kubernetes.task_pools import POOL
-from veil.manifest.references import Objects, gathered
+from veil.manifest.references import Objects, gather_contents
 from veil.node.instances.containers import carry_over_containers, container_status
 from veil.node.instances.once import has_begun
 from veil.node.instances.reports import instance_conditions, plain_status
@@ -109,4 +109,4 @@ def order_of(slot: Holder, run: Obj, task: Obj, store: ObjectStore, images: dict
 
 
 def contents_for(task: Obj, store: ObjectStore) -> Objects:
-    return gathered(task["spec"]["template"], lambda kind, name: store.find(kind, task["metadata"]["namespace"], name))
+    return gather_contents(task["spec"]["template"], lambda kind, name: store.find(kind, task["metadata"]["namespace"], name))

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 
 from veil.errors import VeilError
 from veil.manifest.ending import WorkOutcome
-from veil.manifest.references import Objects, changeable, sealed_generation
+from veil.manifest.references import Objects, changeable_references, sealed_generation
 from veil.node.homes.committee import CommitteeLink, ShareHolders, alive_among
 from veil.node.homes.deposits import REPEAT_S
 from veil.node.homes.shared_box import lock_box
@@ -73,7 +73,7 @@ class KeyGiver:
     async def _keys(self, namespace: str, template: Obj, sealed: Objects) -> ObjectKeys:
         """Returns the keys to the objects that ``template`` names, and that are newer than the ``sealed`` ones."""
         keys = []
-        for reference in changeable(template)[:KEYS_MAX]:
+        for reference in changeable_references(template)[:KEYS_MAX]:
             reference_id = self._state.projection.names.id_of(reference.kind, namespace, reference.name)
             row = self._state.projection.object(KINDS[reference.kind], reference_id)
             envelope = envelope_of(row) if row and row.template_generation > sealed_generation(sealed, reference) else None

@@ -87,7 +87,7 @@ class UsageCapability(Capability):
         for _, lacking in answers:
             for machine, counted_ms in lacking.items():
                 behind[machine] = min(counted_ms, behind.get(machine, counted_ms))
-        names: dict[str, str] = {row.id: row.shown for row in self._state.projection.organisations()}
+        names: dict[str, str] = {row.id: row.display_name for row in self._state.projection.organisations()}
         times = [rfc3339(edge / SECOND_MS) for edge in edges]
         return {
             "since": times[0],

@@ -127,7 +127,7 @@ class Coordinator:
         In the shards that this node coordinates, it retires the replicas that have left the list. It also retires those that are
         ``ending``, whose objects stay until no node holds them.
         """
-        self._wanted, wanted = wanted, [*wanted, *self._pools.wanted()]
+        self._wanted, wanted = wanted, [*wanted, *self._pools.wanted_replicas()]
         self._is_queue_stale = True
         for key in self.backlog.set_wanted(wanted):
             self._conditions.forget(key)

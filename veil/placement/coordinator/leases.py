@@ -355,7 +355,7 @@ class LeaseTable:
 
     def _is_over(self, lease: Lease) -> bool:
         patience = SILENT_LEASES if lease.renewed else UNHEARD_LEASES
-        if self.local.liveness.gone(lease.peer):
+        if self.local.liveness.is_gone(lease.peer):
             patience = 1
         return self.local.now() - lease.heard_s >= patience * self.local.settings.lease_s
 

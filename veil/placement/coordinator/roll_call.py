@@ -41,7 +41,7 @@ class RollCall:
     def update_gone(self, *, cut_off: bool) -> None:
         """Notes which nodes are gone. No node counts as gone to a node that is cut off itself."""
         now, before = self.local.now(), {} if cut_off else self._gone_since_s
-        gone = filter(self.local.liveness.gone, self._roll())
+        gone = filter(self.local.liveness.is_gone, self._roll())
         self._gone_since_s = {peer: before.get(peer, now) for peer in gone if peer != self.local.peer}
 
     def ask(self, ends: Mapping[Shard, int]) -> Effects:

@@ -30,7 +30,7 @@ from veil.pods.instances.hindrances import Hindrance, HindranceDeadline, Obstacl
 from veil.pods.instances.records import PodRecord, PodRecords
 from veil.pods.instances.removal import LOOK_AGAIN_S, Removal
 from veil.pods.instances.starts import PodStarts
-from veil.pods.instances.status import PodReport, final_report, noted, present_report, waiting_report
+from veil.pods.instances.status import PodReport, final_report, present_report, updated_record, waiting_report
 from veil.pods.instances.views import InstanceView
 from veil.pods.instances.workloads import InstanceWorkloads
 from veil.pods.objects.planning import plan_for_pod
@@ -92,7 +92,7 @@ class PodReconciler:
         self._removed.discard(key)
         if desired.spec.get(MISSING):
             self._assignments.publish(key, plain.object_missing(now_s))
-            self._restart_requests.done(key)
+            self._restart_requests.finish(key)
             return None
         try:
             tracked = self._track(desired)
@@ -102,7 +102,7 @@ class PodReconciler:
         except InvalidInput as error:
             log.warning("%s: %s", key.text, error.message)
             self._assignments.publish(key, plain.invalid_template(now_s))
-            self._restart_requests.done(key)
+            self._restart_requests.finish(key)
             return None
 
     def _track(self, desired: DesiredInstance) -> _Tracked:
@@ -133,7 +133,7 @@ class PodReconciler:
 
         That is needed for a restart, and for what another binding has left while this one is only reserved.
         """
-        key, request = desired.key, self._restart_requests.wanted(desired.key)
+        key, request = desired.key, self._restart_requests.session_of(desired.key)
         is_left = desired.reserved and (not self._workloads.of(key).is_empty or key in self._records)
         if request is None and not is_left and key not in self._clearing:
             return True
@@ -141,7 +141,7 @@ class PodReconciler:
             self._assignments.publish(key, plain.terminating(self._assignments.statuses.get(key), self._clock.now_s()))
         if not await self._clear(key, request.allows(GRACE_MAX_S) if request is not None else GRACE_MAX_S):
             return False
-        self._restart_requests.done(key)
+        self._restart_requests.finish(key)
         return True
 
     async def _clear(self, key: ReplicaKey, asked_s: float = GRACE_MAX_S) -> bool:
@@ -178,7 +178,7 @@ class PodReconciler:
             await self._put(key, PodRecord(earlier_restarts=before.restarts))
             await self._removal.step(key, GRACE_MAX_S)
             return LOOK_AGAIN_S
-        record = noted(before, tracked.plan, view) if view.controller is not None else before
+        record = updated_record(before, tracked.plan, view) if view.controller is not None else before
         if (end := final_report(tracked.plan, view, record, self._clock.now_s())) is not None:
             tracked.deadline = HindranceDeadline()
             return await self._report(key, structs.replace(record, end=end.status, end_said=end.said), end, None)
@@ -261,7 +261,7 @@ class PodReconciler:
                 return LOOK_AGAIN_S
             await self._starts.forget(key)
         self._removed = (self._removed | {key}) & self._workloads.keys()
-        self._restart_requests.done(key)
+        self._restart_requests.finish(key)
         self._assignments.forget(key)
         if key not in self._assignments and (is_known or key in self._assignments.ended):
             self._on_gone(key)

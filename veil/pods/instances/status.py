@@ -52,8 +52,8 @@ class PodReport(NamedTuple):
     said: str = ""
 
 
-def noted(record: PodRecord, plan: InstancePlan, view: InstanceView) -> PodRecord:
-    """Returns the record with what the Instance's pod says now."""
+def updated_record(record: PodRecord, plan: InstancePlan, view: InstanceView) -> PodRecord:
+    """Returns the record, updated from the present state of the Instance's pod."""
     if (pod := view.current(record.pod)) is None:
         return record
     if record.pod and pod.uid != record.pod:

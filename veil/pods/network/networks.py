@@ -170,7 +170,7 @@ class PodNetworks:
             await self._refresh()
             self._asked = self._gateway.report().asked
             policies_by_namespace = {
-                name: self._gateway.said(name) for name in {member.namespace for member in self._members.values()}
+                name: self._gateway.encoded_policies(name) for name in {member.namespace for member in self._members.values()}
             }
             facts = (
                 dict(self._members),

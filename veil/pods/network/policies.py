@@ -63,7 +63,7 @@ def outward(outside: OutsideRules, *, own: bool, leaving: Rules) -> list[Obj]:
     Raises LimitExceeded.
     """
     permitted = [_Reach(EVERYWHERE, outside.all_closed), *(map(_allowed, outside.allowed) if own else ())]
-    wanted = [_Reach(EVERYWHERE)] if leaving is None else (reach for rule in leaving for reach in _wanted(rule))
+    wanted = [_Reach(EVERYWHERE)] if leaving is None else (reach for rule in leaving for reach in _reaches_of(rule))
     reaches: dict[_Reach, None] = {}
     entries = 0
     for number, wanted_reach in enumerate(islice(wanted, ENTRIES_MAX + 1), 1):
@@ -108,7 +108,7 @@ def _allowed(to: Destination) -> _Reach:
     return _Reach(to.network, (), tuple(PortSpan(protocol, to.ports[0], to.ports[-1]) for protocol in protocols))
 
 
-def _wanted(rule: PolicyRule) -> Iterator[_Reach]:
+def _reaches_of(rule: PolicyRule) -> Iterator[_Reach]:
     ports = tuple(PortSpan(span.protocol, span.first, span.last) for span in rule.ports) or None
     if rule.anybody:
         yield _Reach(EVERYWHERE, (), ports)

@@ -44,7 +44,7 @@ class HeldCapacity(PromisedCapacity):
     @property
     def closed(self) -> bool:
         """True if the node accepts nothing new. Without a running placeholder there may be no room for any pod."""
-        return super().closed or not self.survey.quota.is_given or not self.survey.held()
+        return super().closed or not self.survey.quota.is_given or not self.survey.held_by_machine()
 
     @property
     def full(self) -> bool:

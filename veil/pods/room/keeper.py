@@ -106,4 +106,4 @@ class PlaceholderKeeper:
         self._disproves_s = {pod.uid: self._disproves_s.get(pod.uid, now_s + UNSCHEDULABLE_S) for pod in stuck}
         due = [pod for pod in stuck if now_s >= self._disproves_s[pod.uid]]
         self._disproves_s |= {pod.uid: math.inf for pod in due}
-        return {machine for pod in due for machine, held in survey.held().items() if fits(pod.figures, held)}
+        return {machine for pod in due for machine, held in survey.held_by_machine().items() if fits(pod.figures, held)}

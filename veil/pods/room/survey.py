@@ -71,7 +71,7 @@ class RoomSurvey:
     placeholders: tuple[PlaceholderPod, ...]
     instances: tuple[InstancePod, ...]
 
-    def held(self) -> dict[str, Figures]:
+    def held_by_machine(self) -> dict[str, Figures]:
         """Returns what the running placeholders of each machine hold together."""
         by_machine = defaultdict(list)
         for placeholder in self.placeholders:
@@ -105,7 +105,7 @@ class RoomSurvey:
         each of those. A machine with GPUs comes first, or they would never be offered beside a larger one without.
         """
         rest = self.quota.rest(use.landed)
-        offers = [less(each(min, held, rest), use.waiting) for held in self.held().values()]
+        offers = [less(each(min, held, rest), use.waiting) for held in self.held_by_machine().values()]
 
         def worth(offer: Figures) -> tuple[int, float, int]:
             shares = offer.cpu_milli / (rest.cpu_milli or 1) + offer.memory_bytes / (rest.memory_bytes or 1)

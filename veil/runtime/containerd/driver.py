@@ -335,7 +335,7 @@ class ContainerdRuntime:
         await self._running(id)
         return await self._tasks.stats(id)
 
-    async def written(self, id: str) -> int:
+    async def written_bytes(self, id: str) -> int:
         await self._get_record(id)
         return await self._snapshots.usage(id)
 

@@ -203,7 +203,7 @@ class DockerRuntime:
             pids=int((usage.get("pids_stats") or {}).get("current") or 0),
         )
 
-    async def written(self, id: str) -> int:
+    async def written_bytes(self, id: str) -> int:
         await self._inspect(id)
         sized = await self._connection.call("GET", f"/containers/{self._name(id)}/json", query={"size": "true"})
         return int(sized.get("SizeRw") or 0)

@@ -142,7 +142,7 @@ class DockerImages:
 
     async def _fetch(self, reference: ImageReference, login: RegistryLogin | None) -> None:
         headers = {"X-Registry-Auth": _auth(usable_login, reference.registry)} if (usable_login := usable(login)) else None
-        query = {"fromImage": f"{reference.registry}/{reference.repository}", "tag": reference.wanted}
+        query = {"fromImage": f"{reference.registry}/{reference.repository}", "tag": reference.digest_or_tag}
         try:
             async with self._connection.open(
                 "POST", "/images/create", query=query, headers=headers, timeout_s=PULL_MAX_S

@@ -48,7 +48,7 @@ class ImageReference:
         return name == str(self) or (is_of_repository and self.digest in digests and not self.scope)
 
     @property
-    def wanted(self) -> str:
+    def digest_or_tag(self) -> str:
         """What to ask the registry for: the digest if there is one."""
         return self.digest or self.tag
 

@@ -120,7 +120,7 @@ class RegistrySource:
         await self._requests.close()
 
     async def root(self) -> tuple[bytes, str]:
-        raw, media_type = await self._manifest(self._reference.wanted)
+        raw, media_type = await self._manifest(self._reference.digest_or_tag)
         if self._reference.digest and sha256(raw) != self._reference.digest:
             raise DigestMismatch(f"image {self._reference}: the registry sent {sha256(raw)}", hint="do not use this registry")
         return raw, media_type

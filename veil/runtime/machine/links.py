@@ -138,7 +138,7 @@ class Links:
         if namespace is not None:
             with in_namespace(namespace, _route_socket) as inside:
                 try:
-                    ask(inside, NetlinkMessage(_DELETE_LINK, _named(INTERFACE)))
+                    ask(inside, NetlinkMessage(_DELETE_LINK, _pack_link(INTERFACE)))
                 except OSError as error:
                     if error.errno != errno.ENODEV:
                         raise
@@ -167,12 +167,12 @@ def _route_socket() -> socket.socket:
     return open_socket(socket.NETLINK_ROUTE)
 
 
-def _named(name: str, index: int = 0) -> bytes:
+def _pack_link(name: str, index: int = 0) -> bytes:
     return _LINK.pack(index, 0, 0) + attribute(_IFLA_IFNAME, name)
 
 
 def _get_link_request(name: str) -> NetlinkMessage:
-    return NetlinkMessage(_GET_LINK, _named(name))
+    return NetlinkMessage(_GET_LINK, _pack_link(name))
 
 
 def _index(answers: Sequence[NetlinkMessage]) -> int:
@@ -188,10 +188,10 @@ def _pair(name: str, namespace: int) -> NetlinkMessage:
     has learnt it. It is given a random index too: a container can read that, and the kernel's would count the machine's links.
     """
     queues = attribute(_IFLA_NUM_TX_QUEUES, 1) + attribute(_IFLA_NUM_RX_QUEUES, 1)
-    peer = attribute(_VETH_INFO_PEER, _named(INTERFACE) + queues + attribute(_IFLA_NET_NS_FD, namespace))
+    peer = attribute(_VETH_INFO_PEER, _pack_link(INTERFACE) + queues + attribute(_IFLA_NET_NS_FD, namespace))
     kind = attribute(_IFLA_LINKINFO, attribute(_IFLA_INFO_KIND, "veth") + attribute(_IFLA_INFO_DATA, peer))
     hardware = attribute(_IFLA_ADDRESS, b"\x02" + secrets.token_bytes(5))
-    return NetlinkMessage(_NEW_LINK, _named(name, secrets.choice(_INDEXES)) + queues + hardware + kind, ACK | CREATE_NEW)
+    return NetlinkMessage(_NEW_LINK, _pack_link(name, secrets.choice(_INDEXES)) + queues + hardware + kind, ACK | CREATE_NEW)
 
 
 def _up(index: int) -> NetlinkMessage:

@@ -23,8 +23,9 @@ from veil.types import PeerId
 log = logging.getLogger(__name__)
 
 READY_LEAST, READY_MOST = 2, 32
-LATELY_S = 10.0
-AGAIN_S = (1.0, 30.0)
+USE_WINDOW_S = 10.0
+"""How long a connection that was used raises the number of connections that are kept ready by one."""
+RETRY_PAUSE_S = (1.0, 30.0)
 """How long to wait before a place that accepted no connection is tried again: at first, and at most."""
 
 
@@ -54,11 +55,11 @@ class WaitingConnections:
 
         A failure begins a pause in which none is made. Further failures do not lengthen it, and a connection that works ends it.
         """
-        used, again_s = deque[float](), AGAIN_S[0]
+        used, again_s = deque[float](), RETRY_PAUSE_S[0]
         ready, pause = set[asyncio.Task[bool]](), set[asyncio.Task[bool]]()
         try:
             while True:
-                while used and time.monotonic() - used[0] > LATELY_S:
+                while used and time.monotonic() - used[0] > USE_WINDOW_S:
                     used.popleft()
                 while not pause and len(ready) < min(READY_MOST, READY_LEAST + len(used)):
                     ready.add(asyncio.create_task(self._wait(meeting)))
@@ -66,7 +67,7 @@ class WaitingConnections:
                 ended, ready = ready & done, ready - done
                 if worked := [task for task in ended if task.exception() is None]:
                     used.extend(time.monotonic() for task in worked if task.result())
-                    again_s = AGAIN_S[0]
+                    again_s = RETRY_PAUSE_S[0]
                     if pause:
                         pause.pop().cancel()
                 elif pause:
@@ -78,7 +79,7 @@ class WaitingConnections:
                     )
                     pause_s = again_s * random.uniform(0.5, 1)  # noqa: S311 - jitter
                     pause.add(asyncio.create_task(asyncio.sleep(pause_s, False)))
-                    again_s = min(2 * again_s, AGAIN_S[1])
+                    again_s = min(2 * again_s, RETRY_PAUSE_S[1])
         finally:
             for task in ready | pause:
                 task.cancel()

@@ -78,7 +78,7 @@ class Connections:
                 continue
         was_away = self.is_away(peer)
         try:
-            async with self._gates[peer].taken(namespace_id, at_most_s=HANDSHAKE_MAX_S):
+            async with self._gates[peer].hold(namespace_id, at_most_s=HANDSHAKE_MAX_S):
                 if self.is_away(peer) and not was_away:
                     raise ConnectionError("its machine has just stopped answering")
                 return await _ask(await self._connect(peer), asked)

@@ -39,12 +39,11 @@ class Flows:
             self._socket.settimeout(ANSWER_S)
         return self._socket
 
-    def meant(self, client: tuple[str, int]) -> tuple[str, int]:
+    def original_destination(self, client: tuple[str, int]) -> tuple[str, int]:
         """Returns the original destination of the datagram that has just come from ``client``.
 
         It returns ``("", 0)`` if the datagram was not redirected. Raises OSError if the kernel does not report the destination.
-
-        Raises OSError where the kernel does not say it."""
+        """
         reply_tuple = _tuple(_REPLY, self._here, client)
         request = _FAMILY + reply_tuple
         kernel = self.kernel()

@@ -31,7 +31,7 @@ log = logging.getLogger(__name__)
 IDLE_S = 60.0
 """A program that is silent for longer may be led to another replica."""
 
-CERTAIN_S = 25.0
+KERNEL_REMEMBERS_S = 25.0
 """How long the kernel surely remembers where a flow goes. After a longer silence the carrier asks it again."""
 
 FLOWS_MAX = 1024
@@ -46,20 +46,20 @@ BUFFER_MAX_BYTES = 1 << 20
 DATAGRAM_MAX_BYTES = 65507
 """No datagram of UDP over IPv4 is larger than this."""
 
-HOST_S = 0.1
+ADDRESS_CACHE_S = 0.1
 """How long datagrams go to an Instance's address before it is looked up again: a pod that moves gets another one."""
 
 HEAD_BYTES = 4
 _END = bytes(HEAD_BYTES)
 
-Heard = Callable[[int, bytes], None]
-"""Such a function receives a flow's number and a datagram."""
+DatagramHandler = Callable[[int, bytes], None]
+"""A handler receives a flow's number and a datagram."""
 
 
 class FlowDestinations(Protocol):
     """Knows where the flows that end at one socket were meant to go."""
 
-    def meant(self, client: tuple[str, int]) -> tuple[str, int]:
+    def original_destination(self, client: tuple[str, int]) -> tuple[str, int]:
         """Returns the service's address and port; ``("", 0)`` for none. Raises OSError."""
         ...
 
@@ -69,11 +69,11 @@ class FlowDestinations(Protocol):
 class Sockets:
     """Keeps one socket for each flow to one port of an Instance of this node. ``host`` returns its address now, or nothing."""
 
-    def __init__(self, host: Callable[[], str], port: int, heard: Heard) -> None:
+    def __init__(self, host: Callable[[], str], port: int, on_datagram: DatagramHandler) -> None:
         self._host = host
         self._to = "", port
         self._look_s = -math.inf
-        self._heard = heard
+        self._on_datagram = on_datagram
         self._open: dict[int, tuple[socket.socket, float]] = {}
         """Each flow's socket and when it was last used. The flow that was used last comes last."""
 
@@ -81,7 +81,7 @@ class Sockets:
         """Sends a datagram of a flow; it is lost if no program listens."""
         now_s = asyncio.get_running_loop().time()
         if now_s >= self._look_s:
-            self._look_s = now_s + HOST_S
+            self._look_s = now_s + ADDRESS_CACHE_S
             if (host := self._host()) != self._to[0]:
                 self.close()
                 self._to = host, self._to[1]
@@ -112,7 +112,7 @@ class Sockets:
             data = sock.recv(DATAGRAM_MAX_BYTES)
         except OSError:
             return  # nobody listens there
-        self._heard(flow, data)
+        self._on_datagram(flow, data)
 
     def _close(self, flow: int) -> None:
         sock, _ = self._open.pop(flow)
@@ -124,27 +124,27 @@ class Sockets:
             self._close(flow)
 
 
-def write(shared: Stream, flow: int, data: bytes) -> None:
+def write(stream: Stream, flow: int, data: bytes) -> None:
     """Writes a datagram in a frame, unless too much waits already."""
-    if shared.writer.transport.get_write_buffer_size() < BUFFER_MAX_BYTES:
-        shared.writer.write((HEAD_BYTES + len(data)).to_bytes(HEAD_BYTES) + flow.to_bytes(HEAD_BYTES) + data)
+    if stream.writer.transport.get_write_buffer_size() < BUFFER_MAX_BYTES:
+        stream.writer.write((HEAD_BYTES + len(data)).to_bytes(HEAD_BYTES) + flow.to_bytes(HEAD_BYTES) + data)
 
 
-async def read(shared: Stream, heard: Heard) -> None:
-    """Calls ``heard`` with each datagram until the other end has ended its direction. Raises OSError, EOFError."""
-    while size := int.from_bytes(await shared.reader.readexactly(HEAD_BYTES)):
+async def read(stream: Stream, on_datagram: DatagramHandler) -> None:
+    """Calls ``on_datagram`` with each datagram until the other end has ended its direction. Raises OSError, EOFError."""
+    while size := int.from_bytes(await stream.reader.readexactly(HEAD_BYTES)):
         if not HEAD_BYTES <= size <= HEAD_BYTES + DATAGRAM_MAX_BYTES:
             raise ConnectionError(f"a datagram of {size} bytes")
-        frame = await shared.reader.readexactly(size)
-        heard(int.from_bytes(frame[:HEAD_BYTES]), frame[HEAD_BYTES:])
+        frame = await stream.reader.readexactly(size)
+        on_datagram(int.from_bytes(frame[:HEAD_BYTES]), frame[HEAD_BYTES:])
 
 
-async def answer(shared: Stream, host: Callable[[], str], port: int) -> bool:
+async def answer(stream: Stream, host: Callable[[], str], port: int) -> bool:
     """Carries what another node's Instances send to one of this node. True if the connection can be used again."""
-    sockets = Sockets(host, port, lambda flow, data: write(shared, flow, data))
+    sockets = Sockets(host, port, lambda flow, data: write(stream, flow, data))
     try:
-        await read(shared, sockets.send)
-        shared.writer.write(_END)
+        await read(stream, sockets.send)
+        stream.writer.write(_END)
     except Failed:
         return False
     finally:
@@ -171,7 +171,7 @@ class _Lane:
     def __init__(self, target: Target, source: ConnectionSource) -> None:
         self.target, self.source = target, source
         self.flows: dict[int, _Flow] = {}
-        self.send: Heard = lambda flow, data: None
+        self.send: DatagramHandler = lambda flow, data: None
         self.end: Callable[[], None] = lambda: None
 
 
@@ -214,7 +214,7 @@ class Datagrams(asyncio.DatagramProtocol):
     def datagram_received(self, data: bytes, addr: tuple[str, int]) -> None:
         now_s = asyncio.get_running_loop().time()
         flow = self._flows.get(addr)
-        if flow is not None and now_s - flow.used_s > CERTAIN_S and self._destination_of(addr) != flow.to:
+        if flow is not None and now_s - flow.used_s > KERNEL_REMEMBERS_S and self._destination_of(addr) != flow.to:
             self._forget(flow)
             flow = None
         if flow is None:
@@ -250,7 +250,7 @@ class Datagrams(asyncio.DatagramProtocol):
 
     def _destination_of(self, client: tuple[str, int]) -> tuple[str, int]:
         try:
-            return self._kernel.meant(client)
+            return self._kernel.original_destination(client)
         except OSError as error:
             if not self._has_warned:
                 log.warning(
@@ -313,7 +313,7 @@ class Datagrams(asyncio.DatagramProtocol):
     async def _open(self, target: Target, goal: Goal | AddressGoal) -> _Lane:
         lane = _Lane(target, goal.source)
 
-        def heard(number: int, data: bytes) -> None:
+        def on_datagram(number: int, data: bytes) -> None:
             if (flow := lane.flows.get(number)) is not None:
                 flow.used_s = asyncio.get_running_loop().time()
                 self._transport.sendto(data, flow.client)
@@ -326,23 +326,23 @@ class Datagrams(asyncio.DatagramProtocol):
 
             if not host():
                 raise ConnectionError("the replica has left this node")
-            sockets = Sockets(host, target.port, heard)
+            sockets = Sockets(host, target.port, on_datagram)
             lane.send, lane.end = sockets.send, sockets.close
             return lane
-        shared = await self._outgoing.open_at(lookups, target, goal.source, "UDP")
-        lane.send = lambda flow, data: write(shared, flow, data)
-        lane.end = lambda: shared.writer.write(_END)
-        self._tasks.start(self._read_answers(lane, shared, heard))
+        stream = await self._outgoing.open_at(lookups, target, goal.source, "UDP")
+        lane.send = lambda flow, data: write(stream, flow, data)
+        lane.end = lambda: stream.writer.write(_END)
+        self._tasks.start(self._read_answers(lane, stream, on_datagram))
         return lane
 
-    async def _read_answers(self, lane: _Lane, shared: Stream, heard: Heard) -> None:
+    async def _read_answers(self, lane: _Lane, stream: Stream, on_datagram: DatagramHandler) -> None:
         """Reads answers until the connection is free for others, or broken."""
         try:
-            await read(shared, heard)
+            await read(stream, on_datagram)
         except Failed:
-            shared.abort()
+            stream.abort()
             self._lanes.pop((lane.target, lane.source), None)
             for flow in [*lane.flows.values()]:
                 self._forget(flow)
             return
-        self._connections.keep(lane.target.peer, shared)
+        self._connections.keep(lane.target.peer, stream)

@@ -102,11 +102,11 @@ class _GatewayNames(Names):
             return reply_with(question, dns.rcode.NXDOMAIN)
         return reply
 
-    def shown(self, question: Message, answer: Message, address: str) -> Message:
+    def filter_answer(self, question: Message, answer: Message, address: str) -> Message:
         asker = self._by_address.get(address)
         if not (asker is not None and asker.own) and any(map(self._is_closed, addresses_in(answer))):
             return reply_with(question, dns.rcode.NXDOMAIN)
-        return super().shown(question, answer, address)
+        return super().filter_answer(question, answer, address)
 
     def _without_route(self, question: Message, address: str) -> str:
         """Returns what the name is called if the asker's namespace has it, and no route leads there yet."""

@@ -91,7 +91,7 @@ class _PortFlows:
         self._lookups = lookups
         self._at = at
 
-    def meant(self, client: tuple[str, int]) -> tuple[str, int]:
+    def original_destination(self, client: tuple[str, int]) -> tuple[str, int]:
         return self._lookups().ports.get(("UDP", self._at), NOWHERE)
 
     def close(self) -> None:

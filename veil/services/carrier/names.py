@@ -114,7 +114,7 @@ class Names:
         named = _is_in_zone(name) and bool(name_parts(name, asker.namespace))
         return named and not self._find(name, asker)
 
-    def shown(self, question: Message, answer: Message, address: str) -> Message:
+    def filter_answer(self, question: Message, answer: Message, address: str) -> Message:
         """Returns what the Instance at ``address`` gets of an answer from the machine's resolvers.
 
         Other operators' Instances get the records that they asked for and no others, and none of a name that leads to an inside

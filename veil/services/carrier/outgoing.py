@@ -57,7 +57,7 @@ class Outgoing:
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         """Carries a connection of an Instance that the firewall has led here."""
-        await self.lead(*meant(writer.get_extra_info("socket")), reader, writer)
+        await self.lead(*original_destination(writer.get_extra_info("socket")), reader, writer)
 
     async def lead(self, address: str, port: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         """Carries a connection of an Instance to a port of the service or Pod that has this address."""
@@ -173,7 +173,7 @@ def in_order(
     return sorted(shuffled, key=lambda target: (is_away(target.peer), avoided.get(target, 0.0) > now_s))
 
 
-def meant(connection: socket.socket) -> tuple[str, int]:
+def original_destination(connection: socket.socket) -> tuple[str, int]:
     """Returns where the program connected to before the firewall redirected it; ``("", 0)`` if the kernel does not know."""
     try:
         packed = connection.getsockopt(socket.SOL_IP, _SO_ORIGINAL_DST, 16)

@@ -154,7 +154,7 @@ class NameResolver:
                 names = await self._ready(question, address)
                 reply = names.answer(question, address)
                 if reply is None:
-                    reply = names.shown(question, await self._elsewhere(question), address)
+                    reply = names.filter_answer(question, await self._elsewhere(question), address)
                 return question, reply
             except (dns.exception.DNSException, ValueError) as error:
                 log.debug("an invalid DNS query from %s: %s", address, error)

@@ -15,7 +15,7 @@ from veil.runtime.machine.listening import diagnosis_socket, listening_at
 from veil.runtime.machine.netns import in_namespace
 from veil.services.carrier.conntrack import Flows
 from veil.services.carrier.lookups import Lookups
-from veil.services.carrier.outgoing import meant
+from veil.services.carrier.outgoing import original_destination
 from veil.services.catching import CATCHER, catch_all
 from veil.services.relay import CHUNK_BYTES, Stream
 from veil.services.sockets import NO, NOBODY, YES
@@ -77,13 +77,13 @@ class _HostEnd:
                 self.flows.detach()
 
     def _on_connection(self, connection: socket.socket) -> None:
-        if (to := meant(connection))[0]:
+        if (to := original_destination(connection))[0]:
             self.flows.carry(FlowTarget(TCP, *to), connection)
         else:
             reset(connection)
 
     def _on_datagram(self, listener: socket.socket, sender: tuple[str, int], data: bytes) -> None:
-        if (to := self._tracked.meant(sender))[0]:
+        if (to := self._tracked.original_destination(sender))[0]:
             self.flows.carry_datagram(FlowTarget(UDP, *to), listener, sender, data)
 
     async def _dial(self, target: FlowTarget) -> socket.socket:

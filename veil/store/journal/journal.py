@@ -41,7 +41,7 @@ class Journal:
         seal_columns(self._database, key, {"bindings": "template", "task_objects": "object", "hosted_tasks": "record"})
         self.counters = Counters(self._database)
         self.rounds = Rounds(self._database)
-        self.asked = QuestionCounts(self._database)
+        self.question_counts = QuestionCounts(self._database)
         self.signed = SignedLeaves(self._database)
         self.single_runs = SingleRunProofs(self._database)
         self.bindings = Bindings(self._database, key)

@@ -123,6 +123,6 @@ async def test_another_c_library_changes_nothing_and_its_older_epochs_go_on(worl
         material, deadline_s=START_DEADLINE_S, memory_limit_bytes=MEMORY_LIMIT_BYTES, engine="concrete-with-own-sines"
     )
     await as_released.kill()
-    assert as_released.known not in material.classes
-    async with started(dataclasses.replace(material, classes=(as_released.known,))) as evaluator:
+    assert as_released.known_answer_digest not in material.classes
+    async with started(dataclasses.replace(material, classes=(as_released.known_answer_digest,))) as evaluator:
         assert evaluator.engine == "Concrete evaluates, with the sines of this machine's C library"

@@ -32,19 +32,19 @@ class Machine:
 
 async def test_what_takes_long_is_told_next_time() -> None:
     machine, loop = Machine(), asyncio.get_running_loop()
-    assert await machine.disk.held([QUICK, SLOW, GONE, ENDLESS]) == {QUICK: 100}
+    assert await machine.disk.held_bytes([QUICK, SLOW, GONE, ENDLESS]) == {QUICK: 100}
     assert loop.time() == pytest.approx(WAIT_S)
-    assert await machine.disk.held([SLOW]) == {}
+    assert await machine.disk.held_bytes([SLOW]) == {}
     await asyncio.sleep(20)
-    assert await machine.disk.held([QUICK, SLOW]) == {QUICK: 100, SLOW: 101}
+    assert await machine.disk.held_bytes([QUICK, SLOW]) == {QUICK: 100, SLOW: 101}
     assert sorted(machine.looked) == [0, 1, 2, 3], "nobody was looked at twice within half a minute"
 
 
 async def test_it_is_looked_at_again_after_a_while_and_only_then() -> None:
     machine = Machine()
     for _ in range(3):
-        await machine.disk.held([QUICK])
+        await machine.disk.held_bytes([QUICK])
     await asyncio.sleep(LOOK_EVERY_S)
     assert machine.looked == [0]
-    await machine.disk.held([QUICK])
+    await machine.disk.held_bytes([QUICK])
     assert machine.looked == [0, 0]

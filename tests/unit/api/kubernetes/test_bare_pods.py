@@ -171,7 +171,7 @@ async def test_a_fraction_of_a_byte_is_rounded_up_before_it_is_stored(served: Fa
 async def test_one_without_an_instance_fills_its_columns(served: FakeNode) -> None:
     async with served.client() as client:
         waiting = await client.create(PODS, WEB | {"spec": WEB["spec"] | {"restartPolicy": "Never"}}, "default")
-        record = WorkOutcome(1, 1, "AllSucceeded", 0).shown()
+        record = WorkOutcome(1, 1, "AllSucceeded", 0).to_status()
         served.store.put(served.store.get("Workload", "default", "web") | {"status": {"ended": record}})
         ended = await client.get(PODS, "web", "default")
     columns = [(pod["status"]["veilReady"], pod["status"]["veilStatus"]) for pod in (waiting, ended)]

@@ -95,7 +95,7 @@ def test_no_condition_of_a_healthy_pod_looks_like_a_failure() -> None:
     """Luigi."""
 
     def complaints(**status: object) -> list[str]:
-        conditions = PodStatus("uid", a_pod()["spec"], status).shown()["conditions"]
+        conditions = PodStatus("uid", a_pod()["spec"], status).to_kubernetes()["conditions"]
         return [one["reason"] for one in conditions if one["status"] == "False" and "message" in one]
 
     placing = {"type": "Placed", "status": "False", "reason": "Placing", "message": ""}

@@ -23,7 +23,7 @@ async def status_with(node: FakeNode, phases: list[str], *, is_over: bool, **spe
     async with node.client() as client:
         await client.create(JOBS, job, "default")
         instances = [node.store.put(an_instance(f"work-1-{number}", phase)) for number, phase in enumerate(phases)]
-        record = {"ended": WorkOutcome(1, 3, "AllSucceeded", 0).shown()} if is_over else {}
+        record = {"ended": WorkOutcome(1, 3, "AllSucceeded", 0).to_status()} if is_over else {}
         workload = node.store.get("Workload", "default", "work") | {"status": record}
         node.store.put(workload | {"status": workload_status(workload, instances, NOW)})
         return dict((await client.get(JOBS, "work", "default"))["status"])

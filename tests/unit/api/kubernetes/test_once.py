@@ -78,7 +78,7 @@ def test_the_host_checks_a_sealed_template_itself(template: Obj, tmp_path: Path)
 def test_only_the_init_container_that_fails_backs_off() -> None:
     spec = {"containers": [MAIN], "initContainers": [{"name": "one"}, {"name": "two"}]}
     reports = [{"name": "one", "restartCount": 3, "lastState": {"terminated": {"exitCode": 1}}}]
-    shown = PodStatus("uid", spec, {"phase": "Creating", "reason": "CrashLoopBackOff", "containers": reports}).shown()
+    shown = PodStatus("uid", spec, {"phase": "Creating", "reason": "CrashLoopBackOff", "containers": reports}).to_kubernetes()
     reasons = [one["state"]["waiting"]["reason"] for one in (*shown["initContainerStatuses"], *shown["containerStatuses"])]
     assert (shown["phase"], reasons) == ("Pending", ["CrashLoopBackOff", "PodInitializing", "PodInitializing"])
     assert shown["conditions"][1]["message"] == "containers with incomplete status: [one two]"

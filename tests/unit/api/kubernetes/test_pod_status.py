@@ -14,7 +14,7 @@ FAILED = {"terminated": {"exitCode": 1, "reason": "Error"}}
 
 
 def shown(spec: Obj = MAIN, **status: object) -> Obj:
-    return PodStatus("uid", spec, status).shown()
+    return PodStatus("uid", spec, status).to_kubernetes()
 
 
 @pytest.mark.parametrize(("reason", "said"), [(reasons.PLACING, []), (reasons.NO_NODE_FITS, ["Unschedulable"])])

@@ -232,7 +232,7 @@ def test_the_pick_depends_on_each_coin_and_on_the_transcript_and_is_even(tmp_pat
         counts = [0] * 4
         for value in range(400):
             follows, *coins = (sha256(b"%d" % (value if place == varied else 0)) for place in range(4))
-            counts[attempt.kept([SignedHeader(0, CeremonyStep(kind="coin"), follows, (coin,), None) for coin in coins])] += 1
+            counts[attempt.pick_run([SignedHeader(0, CeremonyStep(kind="coin"), follows, (coin,), None) for coin in coins])] += 1
         assert min(counts) > 70
 
 

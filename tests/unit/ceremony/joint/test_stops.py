@@ -24,7 +24,7 @@ def kept_run(dealer: SeatedDealer) -> int:
     agreed = dealer.files.hellos()
     assert agreed is not None
     attempt = CeremonyAttempt(dealer.site.cluster, agreed.hellos)
-    return attempt.kept(DealerTranscript(attempt, dealer.identity, dealer.files).whole(COIN))
+    return attempt.pick_run(DealerTranscript(attempt, dealer.identity, dealer.files).whole(COIN))
 
 
 def refused_by(dealer: SeatedDealer) -> list[str]:

@@ -76,7 +76,7 @@ def holding(kind, value):
 
 async def test_secrets_and_jobs_change_and_a_finished_job_stays_finished(home):
     await home.apply(job())
-    await home.apply(job(), ended=WorkOutcome(1, 1, "AllSucceeded", 1_700_000_000).shown())
+    await home.apply(job(), ended=WorkOutcome(1, 1, "AllSucceeded", 1_700_000_000).to_status())
     home.founders.cut_off(home.founders.gamma)
     home.founders.world.network.partition(
         [machine.node.peer for machine in home.founders.machines[:2]],

@@ -6,7 +6,7 @@ import pytest
 
 from veil.cli.diagnosis.sealing_checks import findings
 from veil.cli.main import run
-from veil.wire.policy import NEW_CLUSTER, ClusterPolicy, changed, read_policy, shown, write_policy
+from veil.wire.policy import NEW_CLUSTER, ClusterPolicy, changed, policy_fields, read_policy, write_policy
 
 
 @pytest.fixture
@@ -26,7 +26,7 @@ def after(tmp_path, monkeypatch):
 
 
 def advice(policy):
-    return [result.todo for result in findings(Mock(list=lambda _: {"items": [{"spec": shown(policy)}]}))]
+    return [result.todo for result in findings(Mock(list=lambda _: {"items": [{"spec": policy_fields(policy)}]}))]
 
 
 @pytest.mark.parametrize("policy", [ClusterPolicy(), changed(NEW_CLUSTER, {"sealed_by_default": False})])

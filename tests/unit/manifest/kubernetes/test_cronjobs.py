@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from veil.errors import InvalidInput, ManifestInvalid
-from veil.manifest.kubernetes.cronjobs import LABEL_CRONJOB, ours, schema, shown, workload_for
+from veil.manifest.kubernetes.cronjobs import LABEL_CRONJOB, ours, schema, to_kubernetes, workload_for
 from veil.manifest.kubernetes.forms import ignored_fields
 from veil.manifest.validation.validate import default, read, validate_object
 from veil.manifest.values.cron import CronSchedule
@@ -48,7 +48,7 @@ def test_it_is_read_and_shown_as_it_was_written() -> None:
     spec = cronjob["spec"]["workload"]["spec"]
     assert (spec["placement"]["policy"], spec["template"]["backoffLimit"], spec["confidential"]) == ("Spread", 1, True)
     anchored = {**cronjob, "spec": Admitted.of(cronjob).spec}
-    again = shown(anchored)
+    again = to_kubernetes(anchored)
     written = yaml.safe_load(BACKUP)
     assert again["apiVersion"] == "batch/v1"
     for name in ("schedule", "timeZone", "concurrencyPolicy"):

@@ -119,7 +119,7 @@ def test_its_status_is_as_kubernetes_has_it() -> None:
     running = job_of({**of, "status": {"active": 2, "succeeded": 1, "failed": 0, "conditions": [no]}})["status"]
     counts = {"active": 2, "succeeded": 1, "failed": 0, "ready": 0, "terminating": 0}
     assert running == counts | {"startTime": "2026-01-01T00:00:00Z", "veilStatus": "Running"}
-    record = WorkOutcome(1, 4, "AllSucceeded", 1_767_225_700).shown()
+    record = WorkOutcome(1, 4, "AllSucceeded", 1_767_225_700).to_status()
     done = job_of({**of, "status": {"active": 0, "succeeded": 4, "conditions": [no, yes], "ended": record}})["status"]
     assert (done["veilStatus"], done["conditions"], done["completionTime"]) == ("Complete", [yes], "2026-01-01T00:01:40Z")
 

@@ -6,7 +6,7 @@ import yaml
 from veil.agent.plan.references import in_place
 from veil.errors import ManifestInvalid
 from veil.manifest.kubernetes.forms import form_of, ignored_fields
-from veil.manifest.references import gathered, missing
+from veil.manifest.references import gather_contents, missing_references
 from veil.manifest.validation.validate import read
 from veil.objects.split import split
 from veil.types import Obj
@@ -58,9 +58,9 @@ def test_what_nothing_comes_of_is_said() -> None:
 def test_a_deployment_names_it_and_all_replicas_go_there() -> None:
     workload, claim = one(DEPLOYMENT), {**one(CLAIM), "spec": one(CLAIM)["spec"]}
     template = workload["spec"]["template"]
-    assert [str(lack) for lack in missing(template, {})] == ["PersistentVolumeClaim files"]
+    assert [str(lack) for lack in missing_references(template, {})] == ["PersistentVolumeClaim files"]
     claim["metadata"]["uid"] = "0a0b0c0d-0a0b-0a0b-0a0b-0a0b0c0d0e0f"
-    objects = gathered(template, lambda kind, name: claim)
+    objects = gather_contents(template, lambda kind, name: claim)
     assert objects == {"PersistentVolumeClaim": {"files": {"size": "20Gi", "uid": "0a0b0c0d0a0b0a0b0a0b0a0b0c0d0e0f"}}}
     (volume,) = in_place(template, objects)["volumes"]
     assert volume == {"name": "files", "claim": {"name": "files", **objects["PersistentVolumeClaim"]["files"]}}

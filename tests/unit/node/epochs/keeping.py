@@ -87,7 +87,7 @@ class Keeping:
     def say(self) -> None:
         """What membership does: the registry is told, unless it is away."""
         if self.registry_answers:
-            self.world.register(self.world.identity, name="node-1", journals=self.claims.wanted())
+            self.world.register(self.world.identity, name="node-1", journals=self.claims.journals_to_publish())
 
     def lose_journal(self) -> None:
         """The file is gone; the node starts anew."""

@@ -314,7 +314,7 @@ async def test_the_next_epoch_is_open_to_the_new_journal(keeping: Keeping) -> No
     assert keeping.keeper.parts is not None
     assert (keeping.keeper.parts.key_epoch.epoch, keeping.keeper.fhe.reason) == (2, "InClass")
     keeping.say()
-    assert keeping.claims.wanted() == ((2, keeping.journal.id),), "a retired epoch's claim is of no use to anybody"
+    assert keeping.claims.journals_to_publish() == ((2, keeping.journal.id),), "a retired epoch's claim is of no use to anybody"
 
 
 async def test_nothing_is_claimed_before_the_chain_was_read(keeping: Keeping) -> None:
@@ -323,7 +323,7 @@ async def test_nothing_is_claimed_before_the_chain_was_read(keeping: Keeping) ->
     await keeping.publish(keeping.world.identity.peer_id, keeping.world.other.peer_id)
     with pytest.raises(FheUnavailable):
         await keeping.keeper.sync()
-    assert keeping.claims.wanted() == ()
+    assert keeping.claims.journals_to_publish() == ()
     keeping.world.register(keeping.world.identity, name="node-1", journals=((1, b"another journal."),))
     keeping.caught_up = True
     await keeping.keeper.sync()

@@ -159,7 +159,7 @@ async def test_a_member_without_its_key_abstains_until_it_is_back(keeping: Keepi
     assert (well, reason, keeping.keeper.abstains, keeping.keeper.problem) == (False, "SealingKeyMissing", 1, "")
     assert f"{keys.path(FIRST)} {state}" in message
     assert "rotate the keys" in message
-    assert keeping.claims.wanted() == (), "`veil key list` must not count its share"
+    assert keeping.claims.journals_to_publish() == (), "`veil key list` must not count its share"
     elsewhere.replace(keys.path(FIRST))
     keeping.restart()
     await keeping.keeper.sync()

@@ -67,7 +67,7 @@ async def test_it_fails_after_the_fencing_time_and_for_good(world: World) -> Non
     assert await after(world, 2) == ("Failed", "NodeLost")
     assert not awaits_node(pod(world), DELETED, world.store, 0)
     host_says(world, RUNNING)
-    world.reports.gone(*KEY)
+    world.reports.on_gone(*KEY)
     assert await after(world, 1) == ("Failed", "NodeLost")
 
 
@@ -103,7 +103,7 @@ async def test_its_end_is_shown_together_with_its_containers(world: World) -> No
 @pytest.mark.parametrize(("said", "phase"), [(RUNNING, "Failed"), (InstanceStatus(phase="Pending"), "Pending")])
 async def test_one_that_its_node_gives_up_fails_if_it_has_begun(world: World, said: InstanceStatus, phase: str) -> None:
     host_says(world, said)
-    world.reports.gone(*KEY)
+    world.reports.on_gone(*KEY)
     assert first(world)["status"]["phase"] == phase
     assert not awaits_node(pod(world), DELETED, world.store, 0)
 

@@ -27,7 +27,7 @@ from veil.node.instances.replicas import (
 )
 from veil.node.instances.reports import SILENT_RENEWALS, InstanceReports
 from veil.placement.settings import LAN
-from veil.rollout.instance import STOPPED, new_instance, seen
+from veil.rollout.instance import STOPPED, desired_and_observed, new_instance
 from veil.rollout.plan import next_step
 from veil.rollout.pod_identity import changed, ended
 from veil.rollout.status import workload_status
@@ -198,9 +198,9 @@ async def test_while_a_deleted_workload_ends_its_instances_show_it_and_then_go(w
     world.forget("Workload", HELLO)
     world.reports.report(HELLO, FIRST, 0, InstanceStatus(phase="Terminating"), None)
     assert first(world)["status"]["phase"] == "Terminating"
-    world.reports.gone(HELLO, FIRST, 1)
+    world.reports.on_gone(HELLO, FIRST, 1)
     assert instances(world) == ["hello-1-0"]
-    world.reports.gone(HELLO, FIRST, 0)
+    world.reports.on_gone(HELLO, FIRST, 0)
     assert instances(world) == []
 
 
@@ -226,7 +226,9 @@ async def test_a_rollout_does_not_wait_for_a_replica_that_another_coordinator_ha
 
     def removed() -> tuple[str, ...]:
         world.reports.drop_unheard(yes, yes)
-        return next_step(*seen(world.store.get("Workload", "default", "hello"), world.store.list("Instance"), 0)).remove
+        return next_step(
+            *desired_and_observed(world.store.get("Workload", "default", "hello"), world.store.list("Instance"), 0)
+        ).remove
 
     await world.workload(generation=generation, replicas=replicas)
     await world.reader.sync()

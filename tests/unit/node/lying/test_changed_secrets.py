@@ -13,7 +13,7 @@ from tests.unit.node.tasks.pool_world import pod_spec
 from veil.access.table import Content
 from veil.api.kinds import SECRET, WORKLOAD
 from veil.api.kubernetes.unreached import unreached_by
-from veil.manifest.references import gathered
+from veil.manifest.references import gather_contents
 from veil.mesh.ports import PeerState
 from veil.node.homes.shared_box import open_box
 from veil.node.instances.replicas import desired_instances
@@ -111,7 +111,7 @@ async def test_a_holder_waits_for_the_true_value_for_a_while_and_keeps_it(world,
     node, store, answer = world.node, world.world.store, AsyncMock()
     node.later_parts.loops[Duty.AGENT] = Mock()
     old = await rotate(world, b"old", 2)
-    objects = gathered(TEMPLATE, lambda kind, name: store.find(kind, "default", name))
+    objects = gather_contents(TEMPLATE, lambda kind, name: store.find(kind, "default", name))
     bindings = [
         replace(node.work.placement.bindings()[0], template=encode(Body(spec={"template": TEMPLATE, "objects": objects})))
     ]

@@ -57,7 +57,7 @@ def home_of(scene: Scene, *reports: ContainerReport) -> MeshContainers:
 
 def shown(scene: Scene) -> Obj:
     (instance,) = scene.world.store.list("Instance")
-    return PodStatus("uid", {"containers": [{"name": "main"}, {"name": "side"}]}, instance["status"]).shown()
+    return PodStatus("uid", {"containers": [{"name": "main"}, {"name": "side"}]}, instance["status"]).to_kubernetes()
 
 
 def asked(scene: Scene) -> int:

@@ -248,13 +248,13 @@ async def test_a_new_namespace_is_asked_for_again_soon_but_not_for_ever(scene: S
     """While its home node does not know yet that an Instance runs here."""
     scene.ready(0, scene.world.identity.peer_id)
     assert scene.far._carrier is not None
-    assert not scene.far.waits
+    assert not scene.far.awaits_first_answer
     scene.far._carrier.tell([WEB])
     await scene.far.sync()
-    assert scene.far.waits
+    assert scene.far.awaits_first_answer
     for _ in range(TRIES_MAX):
         await scene.far.sync()
-    assert not scene.far.waits
+    assert not scene.far.awaits_first_answer
 
 
 async def test_a_home_node_knows_without_asking(scene: Scene) -> None:

@@ -165,7 +165,7 @@ async def test_what_has_not_changed_is_not_sent_again(scene: Scene) -> None:
     scene.home.reports.report(HELLO, Generation(1), 0, InstanceStatus(phase="Failed", reason="Error"), None)
     await scene.far.viewing.sync()
     assert scene.far.instances[0][1]["phase"] == "Failed"
-    scene.home.reports.gone(HELLO, Generation(1), 0)
+    scene.home.reports.on_gone(HELLO, Generation(1), 0)
     await scene.far.viewing.sync()
     assert scene.far.instances == []
 
@@ -197,7 +197,7 @@ async def test_a_home_node_that_lags_does_not_bring_back_what_its_winner_has_end
     scene.home.reports.report(HELLO, FIRST, 0, RUNNING, bound(scene.home.identity.peer_id))
     await scene.far.look()
     scene.far.heard.add(scene.home.identity.peer_id)
-    scene.far.reports.gone(HELLO, FIRST, 0)
+    scene.far.reports.on_gone(HELLO, FIRST, 0)
     for status in (InstanceStatus(phase="Pending"), RUNNING):
         scene.home.reports.report(HELLO, FIRST, 1, status, None)
         await scene.far.look()

@@ -20,7 +20,7 @@ from veil.channel.remarks import remarks_heard
 from veil.client.requests import APPLY, MERGE
 from veil.identity import peer_id_text
 from veil.manifest.kubernetes.volume_claims import KIND
-from veil.manifest.references import gathered
+from veil.manifest.references import gather_contents
 from veil.node.instances.claims import LocalNode
 from veil.node.instances.replicas import desired_instances
 from veil.node.records.claim_endings import ClaimEndings
@@ -178,7 +178,7 @@ class Home:
     def binding(self, workload: str, replica: int = 0) -> Binding:
         """Returns a replica's binding, with the template as it would be sealed now."""
         live = self.store.get("Workload", "default", workload)
-        objects = gathered(live["spec"]["template"], lambda kind, name: self.store.find(kind, "default", name))
+        objects = gather_contents(live["spec"]["template"], lambda kind, name: self.store.find(kind, "default", name))
         key = self.node.projection.names.key(namespace_id("default"))
         aliases = aliases_for_hosts(workload, live["spec"]["template"], key) if key else {}
         return Binding(

@@ -82,7 +82,7 @@ class SlotHost:
             self.directory / "logs",
             lambda key, status: self.slots.status_changed(key, status),
             setup=AgentSetup(node="host"),
-            on_gone=lambda key: self.slots.gone(key),
+            on_gone=lambda key: self.slots.on_gone(key),
         )
         node = SlotNode(
             table=self.journal.hosted_tasks,

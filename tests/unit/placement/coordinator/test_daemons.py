@@ -12,7 +12,7 @@ from tests.unit.placement.simulator.nodes import SETTINGS, SMALL
 from tests.unit.rollout.objects import NOW, condition, instance, workload
 from veil.placement import reasons
 from veil.placement.coordinator import coordinator, leases
-from veil.rollout.instance import seen
+from veil.rollout.instance import desired_and_observed
 from veil.rollout.plan import next_step
 from veil.rollout.status import workload_status
 from veil.types import ReplicaKey
@@ -52,7 +52,7 @@ class DaemonWorld(ApartWorld):
         if not (usual := super().wanted(node)):
             return []
         self.acting = node
-        step = next_step(*seen(*self.objects(), 0.0))
+        step = next_step(*desired_and_observed(*self.objects(), 0.0))
         self.numbers -= {int(name.rpartition("-")[2]) for name in step.remove}
         self.numbers |= {number for _, number in step.create}
         return [replace(usual[0], replica=number) for number in sorted(self.numbers)]

@@ -282,8 +282,8 @@ def test_an_honest_coordinator_asks_whom_others_see_alive():
 
     def blind(node):
         if node.number == EVIL:
-            gone = node.gone
-            node.core.local.liveness = Blind(gone, node.world.peers[VICTIM])
+            is_gone = node.is_gone
+            node.core.local.liveness = Blind(is_gone, node.world.peers[VICTIM])
             node.core.local.probes_confirm = lambda peer: True
 
     world = World(4, customise=blind, faults=NoFaults(), quiet_at=0, capacity=HALF, replicas=(4, 4))
@@ -294,11 +294,11 @@ def test_an_honest_coordinator_asks_whom_others_see_alive():
 
 
 class Blind:
-    def __init__(self, gone, peer):
-        self._gone, self._peer = gone, peer
+    def __init__(self, is_gone, peer):
+        self._is_gone, self._peer = is_gone, peer
 
-    def gone(self, peer):
-        return peer == self._peer or self._gone(peer)
+    def is_gone(self, peer):
+        return peer == self._peer or self._is_gone(peer)
 
     def stands_aside(self, peer):
         return False

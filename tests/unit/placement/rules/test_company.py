@@ -140,7 +140,7 @@ def test_members_count_the_replicas_that_strangers_are_asked_about(table, tmp_pa
     table.view.hourly = 1
     assert isinstance(asked_by(table, journal=journal, **in_round(table, b"0" * 16))[1], Release)
     others = [ReplicaKey(table.workload.id, Generation(7), index) for index in range(21)]
-    journal.asked.take(payer_of(table.view, table.workload.id), others, 1, int(table.clock.now_s()))
+    journal.question_counts.take(payer_of(table.view, table.workload.id), others, 1, int(table.clock.now_s()))
     again = asked_by(table, journal=journal, **in_round(table, b"1" * 16))[1]
     assert isinstance(again, Release), "the same replica again"
     new = asked_by(table, journal=journal, **in_round(table, b"2" * 16, replicas=(1,)))[1]
@@ -170,7 +170,7 @@ def test_a_question_that_is_repeated_for_a_larger_quorum_counts_once(table):
     assert isinstance(reply, Release)
     larger = table.request(members=(1, 2, 3), evaluation=asked.partial(reply).evaluation)
     assert isinstance(asked.ask(larger), Release)
-    assert len(asked.journal.asked.taken) == 1
+    assert len(asked.journal.question_counts.taken) == 1
 
 
 def test_a_node_without_leave_is_a_stranger_whatever_its_labels(table):

@@ -29,7 +29,7 @@ AS_BEFORE = {"own_first": False}
 
 def use_up_allowance(world, replicas=8):
     for node in world.nodes:
-        node.journal.asked.taken = [None] * replicas
+        node.journal.question_counts.taken = [None] * replicas
 
 
 @dataclass

@@ -236,7 +236,7 @@ class MemoryJournal:
         self.signed = MemorySigned()
         self.single_runs = MemorySingleRuns()
         self.rounds = MemoryRounds()
-        self.asked = MemoryAsked()
+        self.question_counts = MemoryAsked()
 
 
 class SimpleCapacity:
@@ -298,7 +298,7 @@ class Reports:
     def shown_leaves(self):
         return {key: hash_of(bound.leaf) for key, (_, bound) in self.shown.items() if bound is not None}
 
-    def gone(self, object_id, generation, replica):
+    def on_gone(self, object_id, generation, replica):
         self.ended.append((object_id, generation, replica))
         self.shown.pop((object_id, generation, replica), None)
 
@@ -608,7 +608,7 @@ class Liveness:
         self.dead = set() if dead is None else dead
         self.abstaining = {}
 
-    def gone(self, peer):
+    def is_gone(self, peer):
         return peer in self.dead
 
     def stands_aside(self, peer):

@@ -283,7 +283,7 @@ class Node:
         self.core = None
         self.life += 1
 
-    def gone(self, peer):
+    def is_gone(self, peer):
         return peer in self.seen_dead
 
     def stands_aside(self, peer):

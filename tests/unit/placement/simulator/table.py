@@ -141,7 +141,7 @@ class Asked:
         self.member = CommitteeMember(
             self.local,
             self.journal.rounds,
-            self.journal.asked,
+            self.journal.question_counts,
             HeldPads(self.local, MemoryPads()),
             **({"checks": checks} if checks is not None else {}),
         )

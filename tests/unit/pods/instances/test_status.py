@@ -21,7 +21,7 @@ from tests.unit.pods.instances.seen import (
 from tests.unit.pods.objects.instances import container
 from veil.agent.plan.spec import InstancePlan
 from veil.pods.instances.records import PodRecord
-from veil.pods.instances.status import NO_FULL_NAME, OVER_LIMIT, PodReport, final_report, noted, present_report
+from veil.pods.instances.status import NO_FULL_NAME, OVER_LIMIT, PodReport, final_report, present_report, updated_record
 from veil.pods.instances.views import OVERDUE_S, InstanceView
 from veil.types import Obj
 
@@ -31,13 +31,13 @@ CRASHED = {"lastState": ended(7)["state"], "restartCount": 2}
 
 
 def present(of: InstancePlan, seen: InstanceView, record: PodRecord | None = None, **options: Any) -> PodReport:
-    report = present_report(of, seen, noted(record or PodRecord(), of, seen), NOW_S, **options)
+    report = present_report(of, seen, updated_record(record or PodRecord(), of, seen), NOW_S, **options)
     assert MACHINE not in repr(report)
     return report
 
 
 def final(of: InstancePlan, seen: InstanceView, record: PodRecord | None = None, now_s: float = NOW_S) -> PodReport | None:
-    report = final_report(of, seen, noted(record or PodRecord(), of, seen), now_s)
+    report = final_report(of, seen, updated_record(record or PodRecord(), of, seen), now_s)
     assert MACHINE not in repr(report)
     return report
 
@@ -114,7 +114,7 @@ def test_a_move_stays_running_and_counts_as_one_restart() -> None:
     for seen in (view(old), view(), view(old, pod(uid="b", age_s=1)), view(pod(waiting("ContainerCreating"), uid="b", age_s=1))):
         status = present(SERVER, seen, record).status
         assert (status.phase, status.reason, status.ready, status.exit_code) == ("Running", "NotReady", False, 0)
-        record = noted(record, SERVER, seen)
+        record = updated_record(record, SERVER, seen)
     status = present(SERVER, view(pod(running(), uid="b", age_s=1)), record).status
     assert (status.ready, status.restarts) == (True, 1)
 
@@ -166,7 +166,7 @@ def test_work_that_exits_well_because_it_is_stopped_has_not_succeeded() -> None:
 )
 def test_failed_work_keeps_its_exit_code_without_its_pod(template: Obj, why: str, reason: str, rest: str) -> None:
     of = plan(restartPolicy="Never", **template)
-    record = noted(PodRecord(), of, view(pod(ended(3), phase="Failed"), of="Job"))
+    record = updated_record(PodRecord(), of, view(pod(ended(3), phase="Failed"), of="Job"))
     report = final(of, view(of=failed_job(why, failed=3)), record)
     assert report is not None
     assert (report.status.phase, report.status.reason, report.status.exit_code, report.status.restarts) == (
@@ -193,4 +193,4 @@ def test_work_whose_job_has_vanished_is_lost_and_a_server_is_not() -> None:
 
 
 def test_an_older_pod_that_is_left_counts_no_second_time() -> None:
-    assert noted(RAN, WORK, view(pod(ended(1), uid="older", age_s=90, phase="Failed"), of="Job")) == RAN
+    assert updated_record(RAN, WORK, view(pod(ended(1), uid="older", age_s=90, phase="Failed"), of="Job")) == RAN

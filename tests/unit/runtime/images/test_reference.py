@@ -52,7 +52,7 @@ def test_endpoint() -> None:
     assert parse_reference("busybox").endpoint == "https://registry-1.docker.io"
     assert parse_reference("r.io/a").endpoint == "https://r.io"
     assert parse_reference("127.0.0.1:5000/a").endpoint == "http://127.0.0.1:5000"
-    assert parse_reference(f"r.io/a:1@{PIN}").wanted == PIN
+    assert parse_reference(f"r.io/a:1@{PIN}").digest_or_tag == PIN
 
 
 @pytest.mark.parametrize("text", ["veil.dev/busybox:1", "veil.dev:443/a", "Veil.Dev/a", "registry.veil.dev/a"])

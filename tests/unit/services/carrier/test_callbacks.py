@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator
 import pytest
 
 from veil.services.carrier import callbacks
-from veil.services.carrier.callbacks import AGAIN_S, READY_LEAST, WaitingConnections
+from veil.services.carrier.callbacks import READY_LEAST, RETRY_PAUSE_S, WaitingConnections
 from veil.services.state import Meeting
 
 pytestmark = pytest.mark.looptime
@@ -67,7 +67,7 @@ async def test_a_node_that_comes_during_a_pause_is_served_at_once(place: Meeting
 
 async def test_connections_that_fail_together_double_the_pause_once(place: MeetingPlace) -> None:
     await asyncio.sleep(MOMENT_S)
-    for pause_s in (1, 2, 4, 8, 16, AGAIN_S[1], AGAIN_S[1]):
+    for pause_s in (1, 2, 4, 8, 16, RETRY_PAUSE_S[1], RETRY_PAUSE_S[1]):
         before = len(place.dialled)
         await place.refuse(*range(-READY_LEAST, 0))
         await asyncio.sleep(pause_s - 10 * MOMENT_S)

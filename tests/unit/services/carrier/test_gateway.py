@@ -111,8 +111,8 @@ async def test_a_stranger_sees_no_address_of_the_cluster(gateway: ViewedGateway,
     question = dns.message.make_query("example.org", "A")
     answer = dns.message.make_response(question)
     answer.answer.append(dns.rrset.from_text("example.org.", 30, "IN", "A", address))
-    assert bool(gateway.view().names_of("a").shown(question, answer, POD.address).answer) == is_shown
-    assert gateway.view().names_of("b").shown(question, answer, OTHER.address).answer
+    assert bool(gateway.view().names_of("a").filter_answer(question, answer, POD.address).answer) == is_shown
+    assert gateway.view().names_of("b").filter_answer(question, answer, OTHER.address).answer
 
 
 async def test_a_port_leads_only_its_own_namespace_anywhere(gateway: ViewedGateway) -> None:

@@ -78,8 +78,8 @@ def test_strangers_do_not_see_the_companys_names() -> None:
     for inner, shown in (("10.1.2.3", dns.rcode.NXDOMAIN), ("8.8.8.8", dns.rcode.NOERROR)):
         answer = dns.message.make_response(question)
         answer.answer.append(dns.rrset.from_text("wiki.corp.example.", 5, "IN", "A", inner))
-        assert NAMES.shown(question, answer, OTHER.address).rcode() == shown
-        assert addresses(NAMES.shown(question, answer, WEB.address)) == [inner]
+        assert NAMES.filter_answer(question, answer, OTHER.address).rcode() == shown
+        assert addresses(NAMES.filter_answer(question, answer, WEB.address)) == [inner]
     reverse = ask("3.2.1.10.in-addr.arpa", OTHER, "PTR")
     assert reverse is not None
     assert reverse.rcode() == dns.rcode.NXDOMAIN
@@ -107,8 +107,8 @@ def test_no_record_leads_strangers_to_the_companys_machines(kind: str, answer: s
         reply.additional.append(dns.rrset.from_text("dc1.corp.example.", 5, "IN", "A", "10.0.0.9"))
         return reply
 
-    assert NAMES.shown(question, said(), OTHER.address).rcode() == dns.rcode.NXDOMAIN
-    assert NAMES.shown(question, said(), WEB.address) == said()
+    assert NAMES.filter_answer(question, said(), OTHER.address).rcode() == dns.rcode.NXDOMAIN
+    assert NAMES.filter_answer(question, said(), WEB.address) == said()
 
 
 def test_strangers_get_what_they_asked_for_and_nothing_beside_it() -> None:
@@ -117,7 +117,7 @@ def test_strangers_get_what_they_asked_for_and_nothing_beside_it() -> None:
     reply.answer.append(dns.rrset.from_text("example.com.", 5, "IN", "A", "8.8.8.8"))
     reply.authority.append(dns.rrset.from_text("example.com.", 5, "IN", "NS", "ns.corp.example."))
     reply.additional.append(dns.rrset.from_text("ns.corp.example.", 5, "IN", "A", "10.0.0.2"))
-    told = NAMES.shown(question, reply, OTHER.address)
+    told = NAMES.filter_answer(question, reply, OTHER.address)
     assert (addresses(told), told.additional) == (["8.8.8.8"], [])
 
 

@@ -9,7 +9,7 @@ from veil.errors import Forbidden, SignatureInvalid
 from veil.identity import Identity
 from veil.services.carrier.lookups import Lookups
 from veil.services.state import CarrierState, ServedInstance, SiteLimit, Space
-from veil.services.tickets import check, give
+from veil.services.tickets import check, issue_ticket
 from veil.types import ClusterId, PeerId, Secret
 from veil.wire.codec import encode
 from veil.wire.network_policies import NamespacePolicies, PolicyRule, ReadPolicy, RuledWorkload
@@ -19,7 +19,7 @@ from veil.wire.signed import Signed, sign
 
 CLUSTER, SPACE, SENDER = ClusterId(b"c" * 32), namespace_id("a"), Identity(Secret(b"n" * 32))
 NEAR, FAR, THIRD = SENDER.peer_id, PeerId(b"f" * 32), PeerId(b"t" * 32)
-TICKET = give(SENDER, CLUSTER, SPACE, NEAR, 0)
+TICKET = issue_ticket(SENDER, CLUSTER, SPACE, NEAR, 0)
 
 
 def pod(address: str, workload: str, namespace: str = "a", reach: SiteLimit | None = None) -> ServedInstance:

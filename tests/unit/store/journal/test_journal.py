@@ -372,12 +372,12 @@ def replicas(generation: int, count: int) -> list[ReplicaKey]:
 
 def test_a_payer_begins_with_the_allowance_of_a_day(path: Path) -> None:
     journal, hour_s = Journal(path, DISK_KEY), 3600
-    asked, now_s = journal.asked, 10**9
+    asked, now_s = journal.question_counts, 10**9
     asked.take(PAYER, replicas(1, 8 * 24), 8, now_s)
     assert not asked.allows(PAYER, replicas(2, 1), 8, now_s)
     assert asked.allows(PAYER, replicas(1, 1), 8, now_s), "it was asked for before"
     journal.close()
-    asked = Journal(path, DISK_KEY).asked
+    asked = Journal(path, DISK_KEY).question_counts
     assert not asked.allows(PAYER, replicas(2, 1), 8, now_s), "a restart forgets nothing"
     assert asked.allows(PAYER, replicas(2, 1), 8, now_s + hour_s)
     asked.take(PAYER, replicas(2, 8), 8, now_s + hour_s)
@@ -388,7 +388,7 @@ def test_a_payer_begins_with_the_allowance_of_a_day(path: Path) -> None:
 
 
 def test_what_a_payer_does_not_use_adds_up_for_a_week(path: Path) -> None:
-    asked, later_s = Journal(path, DISK_KEY).asked, 10**9 + 30 * 24 * 3600
+    asked, later_s = Journal(path, DISK_KEY).question_counts, 10**9 + 30 * 24 * 3600
     asked.take(PAYER, replicas(1, 1), 1, 10**9)
     asked.take(PAYER, replicas(2, 7 * 24 - 2), 1, later_s)
     assert asked.allows(PAYER, replicas(3, 1), 1, later_s)
@@ -397,7 +397,7 @@ def test_what_a_payer_does_not_use_adds_up_for_a_week(path: Path) -> None:
 
 
 def test_what_waits_and_is_asked_for_again_and_again_does_not_hold_up_what_is_new(path: Path) -> None:
-    asked, now_s = Journal(path, DISK_KEY).asked, 10**9
+    asked, now_s = Journal(path, DISK_KEY).question_counts, 10**9
     for _ in range(24 + 1):
         asked.take(PAYER, replicas(1, 5), 1, now_s)
     assert not asked.allows(PAYER, replicas(1, 5), 1, now_s)
@@ -416,7 +416,7 @@ def test_what_a_replica_was_leaves_the_disk_with_it(path: Path) -> None:
 
 
 def test_eight_workloads_take_twice_as_much_as_one_of_eight_replicas(path: Path) -> None:
-    asked, now_s = Journal(path, DISK_KEY).asked, 10**9
+    asked, now_s = Journal(path, DISK_KEY).question_counts, 10**9
     asked.take(PAYER, replicas(1, 23), 1, now_s)
     assert not asked.allows(PAYER, replicas(2, 1), 1, now_s)
     other = [[ReplicaKey(ObjectId(b"p" * 32), Generation(number), 0)] for number in range(12)]

@@ -20,7 +20,7 @@ def replicas(count, generation=1):
 @pytest.fixture
 def asked(tmp_path):
     with closing(Journal(tmp_path / "journal", DISK_KEY)) as journal:
-        yield journal.asked
+        yield journal.question_counts
 
 
 def granted(asked, keys, marks, now_s=NOW_S):

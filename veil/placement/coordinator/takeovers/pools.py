@@ -17,7 +17,7 @@ class _Pool:
 
 
 class WantedPools:
-    """Holds the pools that a home node has asked for within a lease. Methods return True if :meth:`wanted` has changed."""
+    """Holds the pools that a home node has asked for within a lease. Methods return True if :meth:`wanted_replicas` changes."""
 
     def __init__(self, local: Local) -> None:
         self.local = local
@@ -26,7 +26,7 @@ class WantedPools:
     def __contains__(self, object_id: bytes) -> bool:
         return object_id in self._pools
 
-    def wanted(self) -> list[WantedReplica]:
+    def wanted_replicas(self) -> list[WantedReplica]:
         return [place for pool in self._pools.values() for place in pool.places.values()]
 
     def on_wanted(self, sender: PeerId, request: PoolWanted) -> bool:

@@ -56,20 +56,20 @@ class SharedWeight:
             self._count(-1)
 
     def _count(self, starts: int) -> None:
-        before = self._wanted
+        before = self._effective_percent
         self._starts += starts
-        if self._wanted != before:
+        if self._effective_percent != before:
             self._write()
 
     @property
-    def _wanted(self) -> int:
+    def _effective_percent(self) -> int:
         return 100 if self._starts and self._percent else self._percent
 
     def _write(self) -> bool:
         for root in roots():
             for file, ordinary in _WEIGHTS.items():
                 if (path := root / self._parent / file).exists():
-                    weight = str(self._wanted * ordinary // 100)
+                    weight = str(self._effective_percent * ordinary // 100)
                     try:
                         path.write_text(weight)
                         return path.read_text().strip() == weight
