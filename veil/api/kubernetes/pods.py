@@ -19,10 +19,13 @@ from veil.types import LABEL_WORKLOAD, Obj, metadata_of
 from veil.wire.claims import claim_name
 
 
-def pod(instance: Obj, workload: Obj | None, revision: Obj | None = None, hosted: Obj | None = None) -> Obj:
+def pod(
+    instance: Obj, workload: Obj | None, revision: Obj | None = None, hosted: Obj | None = None, *, replica_set: Obj | None = None
+) -> Obj:
     """Returns the Pod that shows ``instance``. ``revision`` has the Instance's own template, if this node has kept that.
 
-    ``hosted`` has the containers of a guest, for lack of a template.
+    ``hosted`` has the containers of a guest, for lack of a template. ``replica_set`` is the Revision that counts the pod as its
+    own; after an undo that is an older one than ``revision``.
     """
     is_older = revision and workload and desired_of(workload).generation != revision["spec"]["revision"]
     running_workload = revision["spec"]["workload"] if revision and is_older else workload or {}
@@ -38,7 +41,7 @@ def pod(instance: Obj, workload: Obj | None, revision: Obj | None = None, hosted
     }
     if template and (added := ephemeral_of(instance, template)):
         spec[ephemeral.FIELD] = added
-    metadata = _metadata(instance, template) | (_owners(running_workload, revision) if template else {})
+    metadata = _metadata(instance, template) | (_owners(running_workload, replica_set) if template else {})
     metadata["labels"] = (uid_labels(workload) if workload else {}) | metadata["labels"]
     if (template.get(POD_RULES) or {}).get("indexed"):
         number = instance["spec"]["replica"]
@@ -73,13 +76,13 @@ def _pod_spec_of(workload: Obj) -> Obj:
     return {name: value for name, value in whole.items() if name in fields_of("core/v1.PodSpec")}
 
 
-def _owners(workload: Obj, revision: Obj | None) -> Obj:
+def _owners(workload: Obj, replica_set: Obj | None) -> Obj:
     """Returns the pod's owner references.
 
     Without its revision a Deployment has no ReplicaSet here, and the Workload remains the owner.
     """
     form = WORKLOAD_FORMS[kind_of(workload)]
-    kind, owner = ("ReplicaSet", revision) if form.kind == deployments.KIND else (form.kind, workload)
+    kind, owner = ("ReplicaSet", replica_set) if form.kind == deployments.KIND else (form.kind, workload)
     if owner is None or kind == "Pod":
         return {}
     name_and_uid = {"name": owner["metadata"]["name"], "uid": owner["metadata"].get("uid", "")}

@@ -18,9 +18,9 @@ def hash_labels(revision: Obj, store: ObjectStore) -> dict[str, str]:
     """Returns the label of the pods that have a Revision's template; nothing for kinds without revisions."""
     workload = revision["spec"]["workload"]
     if statefulsets.holds(workload):
-        return {REVISION_HASH: _original(revision, store)["metadata"]["name"]}
+        return {REVISION_HASH: first_with_template(revision, store)["metadata"]["name"]}
     label = TEMPLATE_HASH if deployments.holds(workload) else REVISION_HASH if daemonsets.holds(workload) else ""
-    return {label: str(_original(revision, store)["spec"]["revision"])} if label else {}
+    return {label: str(first_with_template(revision, store)["spec"]["revision"])} if label else {}
 
 
 def replica_set_counts(revision: Obj, store: ObjectStore) -> tuple[int, Obj]:
@@ -34,7 +34,7 @@ def replica_set_counts(revision: Obj, store: ObjectStore) -> tuple[int, Obj]:
         pods = [pod for pod in _lasting(workload, store) if pod.generation == revision["spec"]["revision"]]
         ready = sum(pod.ready for pod in pods)
         return len(pods), {"replicas": len(pods)} | ({"readyReplicas": ready, "availableReplicas": ready} if ready else {})
-    if workload is None or _original(revision, store)["spec"]["revision"] != revision["spec"]["revision"]:
+    if workload is None or first_with_template(revision, store)["spec"]["revision"] != revision["spec"]["revision"]:
         return 0, {"replicas": 0}
     status = workload.get("status") or {}
     is_observed = status.get("observedGeneration", 0) >= desired_of(workload).generation
@@ -70,10 +70,10 @@ def _lasting(workload: Obj, store: ObjectStore) -> list[Observed]:
 def _name(workload: Obj, generation: int, store: ObjectStore) -> str:
     name = f"{workload['metadata']['name']}-{generation}"
     revision = store.find(revisions.KIND, workload["metadata"].get("namespace", ""), name)
-    return str(_original(revision, store)["metadata"]["name"]) if revision else name
+    return str(first_with_template(revision, store)["metadata"]["name"]) if revision else name
 
 
-def _original(revision: Obj, store: ObjectStore) -> Obj:
+def first_with_template(revision: Obj, store: ObjectStore) -> Obj:
     """Returns the oldest Revision that has the same template."""
     history = revisions.of_workload(store, revision["metadata"]["namespace"], revision["metadata"]["labels"][LABEL_WORKLOAD])
     older = (other for other in history if other["spec"]["revision"] < revision["spec"]["revision"])

@@ -16,7 +16,7 @@ from veil.api.kubernetes.defaults import with_defaults
 from veil.api.kubernetes.endpoints import endpoint_slice, endpoints
 from veil.api.kubernetes.job_labels import with_uid_labels
 from veil.api.kubernetes.pods import identity, is_deleted, pod
-from veil.api.kubernetes.revisions import hash_labels, instances_of, replica_set_counts, with_revision
+from veil.api.kubernetes.revisions import first_with_template, hash_labels, instances_of, replica_set_counts, with_revision
 from veil.api.ports import Caller
 from veil.client.kinds import (
     CONTROLLERREVISIONS,
@@ -65,7 +65,8 @@ def _served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
         stored_revision = revisions.of_instance(store, obj)
         workload, revision = (source and as_permitted(caller, source) for source in (workload, stored_revision))
         guest = WithGuests(store, caller.sees_guests).guest(obj["metadata"]["namespace"], obj["metadata"]["name"])
-        view = pod(obj, workload, revision, guest and guest["pod"])
+        replica_set = stored_revision and first_with_template(stored_revision, store)
+        view = pod(obj, workload, revision, guest and guest["pod"], replica_set=replica_set)
         view["metadata"]["labels"] = (hash_labels(stored_revision, store) if stored_revision else {}) | view["metadata"]["labels"]
         if (
             workload is not None

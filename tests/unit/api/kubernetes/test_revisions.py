@@ -47,6 +47,13 @@ async def test_a_replica_set_selects_and_counts_its_own_pods(served: FakeNode, c
     assert deployment["metadata"]["annotations"]["deployment.kubernetes.io/revision"] == "2"
 
 
+async def test_after_an_undo_the_replica_set_that_counts_a_pod_owns_it(served: FakeNode, client: ApiClient) -> None:
+    rolled_out(served, "aba", ["hello-3-0"])
+    (wanting,) = [listed for listed in (await client.list(REPLICASETS, "default"))["items"] if listed["spec"]["replicas"]]
+    (owner,) = (await client.get(PODS, "hello-3-0", "default"))["metadata"]["ownerReferences"]
+    assert (owner["name"], owner["uid"]) == ("hello-1", wanting["metadata"]["uid"])
+
+
 async def test_an_undo_does_not_store_the_hash(served: FakeNode, client: ApiClient) -> None:
     live = rolled_out(served, "ab", [])
     listed = (await client.list(REPLICASETS, "default"))["items"]
