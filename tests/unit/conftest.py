@@ -1,4 +1,5 @@
 """For every unit test. Chance follows from the seed. In virtual time nothing works in threads. No memory goes back to the system.
+No command finds a real node of this machine.
 
 The clock runs on while a thread works, the further the busier the machine is, and whatever waits for that thread is late. So what
 would go to a thread is done at once. A node gives memory back after each piece of large work, which takes a process as large as
@@ -9,6 +10,7 @@ import asyncio
 import sys
 from collections.abc import Callable, Generator
 from functools import lru_cache
+from pathlib import Path
 from typing import ParamSpec, TypeVar
 
 import nacl.bindings
@@ -16,6 +18,7 @@ import pytest
 
 from tests.unit.chance import seed_chance
 from tests.unit.sample import is_sampled
+from veil.cli.registry import administration
 
 QUIET_TURNS = 2
 """Turns of the event loop without anything to do before virtual time moves. looptime's own number is 42, for what threads may
@@ -62,3 +65,4 @@ def _surroundings(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatc
     for name in ("veil.placement.pad_work", "veil.node.epochs.keeper"):
         if (module := sys.modules.get(name)) is not None:
             monkeypatch.setattr(module, "give_back", lambda: None)
+    monkeypatch.setattr(administration, "USUAL_DIRECTORY", Path("/nonexistent"))

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from veil.cli.nodes.first_share import ask_terms, lend_option
-from veil.cli.registry.administration import PATH, F
+from veil.cli.registry.administration import DIRECTORY_HELP, PATH, USUAL_DIRECTORY, F
 from veil.errors import ConfigInvalid
 
 if TYPE_CHECKING:
@@ -23,8 +23,8 @@ directory_option = click.option(
     "directory",
     type=PATH,
     envvar="VEIL_DIR",
-    default="/var/lib/veil",
-    help="the node's directory (default: VEIL_DIR, else /var/lib/veil)",
+    default=str(USUAL_DIRECTORY),
+    help=DIRECTORY_HELP,
 )
 
 

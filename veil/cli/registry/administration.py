@@ -51,11 +51,20 @@ class _Keystore(click.ParamType["Path | str"]):
 KEYSTORE = _Keystore()
 
 
-def directory_option(function: F) -> F:
-    option = click.option(
-        "--dir", "directory", type=PATH, envvar="VEIL_DIR", required=True, help="the node's directory (default: VEIL_DIR)"
-    )
-    return option(function)
+USUAL_DIRECTORY = Path("/var/lib/veil")
+"""`veil found` and `veil join` put a node here."""
+
+DIRECTORY_HELP = f"the node's directory (default: VEIL_DIR, else {USUAL_DIRECTORY})"
+
+
+def _named_or_usual(context: click.Context, option: click.Parameter, directory: Path | None) -> Path:
+    """Returns the directory that the user has named, or else the usual one, if it holds a node that this user can read."""
+    if directory is None and not os.access(USUAL_DIRECTORY / "node.env", os.R_OK) and not context.resilient_parsing:
+        raise click.MissingParameter(ctx=context, param=option)
+    return directory or USUAL_DIRECTORY
+
+
+directory_option = click.option("--dir", "directory", type=PATH, envvar="VEIL_DIR", callback=_named_or_usual, help=DIRECTORY_HELP)
 
 
 optional_directory_option = click.option(
