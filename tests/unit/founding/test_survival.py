@@ -2,7 +2,7 @@
 
 import pytest
 
-from veil.cli.founding.report import cordon_steps
+from veil.cli.founding.report import cordon_steps, when_keys_come
 from veil.founding.report import add_keys, add_survival, empty_report
 from veil.founding.survival import spare_machines, survival, witness_advice
 
@@ -42,3 +42,8 @@ def test_a_cordoned_node_has_a_next_step() -> None:
     (step,) = cordon_steps({"metadata": {"name": "lab"}, "status": {"phase": "Cordoned"}})
     assert "`veil node uncordon lab`" in step
     assert cordon_steps({"metadata": {"name": "lab"}, "status": {"phase": "Active"}}) == cordon_steps({}) == []
+
+
+def test_the_keys_wait_for_founders_only_while_one_is_missing() -> None:
+    assert when_keys_come(2, 3).endswith("when 3 have joined")
+    assert "all founders have joined" in when_keys_come(3, 3)

@@ -81,7 +81,7 @@ def why(connection: NodeConnection, target: str | None, reason: str | None, outp
         with connection.client() as client:
             diagnoses = [_with_notes(client, where, diagnosis) for diagnosis in _diagnoses(client, target, where)]
             diagnoses = [_with_way_out(client, where, diagnosis) for diagnosis in diagnoses]
-            diagnoses = _with_standstill(client, diagnoses)
+            diagnoses = _with_standstill(client, _with_cordons(client, where, diagnoses))
     if output == "json":
         click.echo(dump([_as_json(diagnosis, where) for diagnosis in diagnoses], "json"))
     else:
@@ -323,6 +323,29 @@ def _with_way_out(client: "BlockingClient", where: str, diagnosis: Diagnosis) ->
     if diagnosis.reason not in LACKS_A_PLACE:
         return diagnosis
     return diagnosis._replace(todo=way_out(_workload_of(client, where, diagnosis), diagnosis.reason) or diagnosis.todo)
+
+
+def _with_cordons(client: "BlockingClient", where: str, diagnoses: list[Diagnosis]) -> list[Diagnosis]:
+    """Adds which replicas run on a cordoned node. All may be well with them, and yet hold up its drain."""
+    from veil.client.kinds import INSTANCES, NODES
+    from veil.errors import Forbidden
+
+    if not diagnoses or diagnoses[0].kind not in ("Instance", "Workload"):
+        return diagnoses
+    first, *others = diagnoses
+    try:
+        nodes = client.list(NODES)["items"]
+        cordoned = {node["metadata"]["name"] for node in nodes if (node.get("spec") or {}).get("unschedulable")}
+        instances = client.list(INSTANCES, where)["items"] if cordoned else []
+    except Forbidden:
+        return diagnoses
+    notes = []
+    for instance in instances:
+        name, status = instance["metadata"]["name"], instance.get("status") or {}
+        subject = name if first.kind == "Instance" else instance["spec"].get("workload")
+        if subject in first.subjects and status.get("phase") == "Running" and status.get("node") in cordoned:
+            notes.append(f"{name} runs on {status['node']}, which is cordoned: its operator may be waiting for it to move")
+    return [first._replace(notes=(*first.notes, *notes[:NAMED_MAX])), *others]
 
 
 def _with_standstill(client: "BlockingClient", diagnoses: list[Diagnosis]) -> list[Diagnosis]:

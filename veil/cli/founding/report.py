@@ -114,8 +114,16 @@ def _fields(report: Obj) -> Iterator[tuple[str, object]]:
     if keys := report["keys"]:
         yield "keys", f"epoch {keys['epoch']}; {keys['threshold']} of {keys['members']} members decrypt together"
     elif report["survives"]:
-        yield "keys", f"none yet; the nodes make them when {report['founders']} have joined" if report["founders"] else "none yet"
+        yield "keys", when_keys_come(len(report["organisations"]), report["founders"])
     if (len(report["organisations"]) if keys else report["founders"]) == 2:
         yield "protects", TWO_ORGANISATIONS
     yield "survives", report["survives"]
     yield "next", report["next"] or "nothing to do"
+
+
+def when_keys_come(joined: int, founders: int) -> str:
+    if not founders:
+        return "none yet"
+    if joined < founders:
+        return f"none yet; the nodes make them when {founders} have joined"
+    return "none yet; all founders have joined, and their nodes make them by themselves. Apply workloads after that"

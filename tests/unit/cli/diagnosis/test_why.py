@@ -262,6 +262,17 @@ def test_labels_that_no_active_node_has_are_named() -> None:
     assert list(label_notes({"disk": "ssd"}, nodes[1:])) == ["no node is Active"]
 
 
+@pytest.mark.parametrize("target", ["hello", "hello-1-0"])
+async def test_a_replica_that_may_hold_up_a_drain_is_named(served: FakeNode, veil: Veil, target: str) -> None:
+    served.store.put(a_workload())
+    served.store.put(running("hello-1-0"))
+    served.store.put(running("other-1-0"))
+    served.store.put(a_node("n1"))
+    assert "cordoned" not in (await veil("why", target)).out
+    served.store.put(a_node("n1", "Cordoned") | {"spec": {"unschedulable": True}})
+    assert re.findall(r"(\S+) runs on n1, which is cordoned", (await veil("why", target)).out) == ["hello-1-0"]
+
+
 def test_where_the_data_of_a_replica_is_is_said() -> None:
     peer = Identity.generate().peer_id
     node = a_node("n1", "Active", {}, condition("Reachable", "SwimDown"))

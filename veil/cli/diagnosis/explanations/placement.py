@@ -7,8 +7,8 @@ _DOCTOR = "Run `veil doctor` on the committee's nodes: it says which part is mis
 PLACING: dict[str, tuple[Cause, str, str]] = {
     "NoNodeFits": (
         Cause.NONE_FITS,
-        "No candidate accepts it, and a node does not say why. It may be full, lack the GPU that it asks for, "
-        "or have the port in use or, with anti-affinity, a replica already. "
+        "No candidate accepts it, and a node does not say why. It may ask for more CPU or memory than any one node has "
+        "free. A node may also lack its GPU, or have its port in use or, with anti-affinity, a replica already. "
         "Or a private rule of its operator forbids it: the terms of `veil lend`, VEIL_ALLOWED_OWNERS, VEIL_STRANGERS_AS_ROOT, "
         "VEIL_NODE_QUOTA, VEIL_NODE_INSTANCES, VEIL_HOURS or, in a Kubernetes cluster, VEIL_REGISTRY_HOSTS. "
         "An image from `veil image load -n` needs a node with containerd.",
