@@ -65,4 +65,4 @@ def _surroundings(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatc
     for name in ("veil.placement.pad_work", "veil.node.epochs.keeper"):
         if (module := sys.modules.get(name)) is not None:
             monkeypatch.setattr(module, "give_back", lambda: None)
-    monkeypatch.setattr(administration, "USUAL_DIRECTORY", Path("/nonexistent"))
+    monkeypatch.setattr(administration, "USUAL_ENV_FILE", Path("/nonexistent"))

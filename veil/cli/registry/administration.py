@@ -54,12 +54,14 @@ KEYSTORE = _Keystore()
 USUAL_DIRECTORY = Path("/var/lib/veil")
 """`veil found` and `veil join` put a node here."""
 
+USUAL_ENV_FILE = USUAL_DIRECTORY / "node.env"
+
 DIRECTORY_HELP = f"the node's directory (default: VEIL_DIR, else {USUAL_DIRECTORY})"
 
 
 def _named_or_usual(context: click.Context, option: click.Parameter, directory: Path | None) -> Path:
     """Returns the directory that the user has named, or else the usual one, if it holds a node that this user can read."""
-    if directory is None and not os.access(USUAL_DIRECTORY / "node.env", os.R_OK) and not context.resilient_parsing:
+    if directory is None and not os.access(USUAL_ENV_FILE, os.R_OK) and not context.resilient_parsing:
         raise click.MissingParameter(ctx=context, param=option)
     return directory or USUAL_DIRECTORY
 

@@ -16,10 +16,10 @@ def where(directory: Path) -> None:
 
 
 def test_the_usual_directory_counts_only_if_it_holds_a_node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(administration, "USUAL_DIRECTORY", tmp_path)
+    monkeypatch.setattr(administration, "USUAL_ENV_FILE", tmp_path / "node.env")
     runner = CliRunner(env={"VEIL_DIR": None})
     assert "Missing option '--dir'" in runner.invoke(where).output
     (tmp_path / "node.env").touch()
-    assert runner.invoke(where).output == f"{tmp_path}\n"
+    assert runner.invoke(where).output == "/var/lib/veil\n"
     assert runner.invoke(where, env={"VEIL_DIR": "/named"}).output == "/named\n"
     assert runner.invoke(where, ["--dir", "/given"], env={"VEIL_DIR": "/named"}).output == "/given\n"
