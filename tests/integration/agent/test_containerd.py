@@ -4,8 +4,6 @@ import asyncio
 import os
 import re
 import signal
-import statistics
-import time
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -26,33 +24,16 @@ from veil.wire.objects import Resources
 pytestmark = pytest.mark.runtime
 
 
-async def test_a_killed_container_is_started_again_at_once(machine: Machine, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The agent's part of the 0.3 s that the bench promises on an idle machine; the rest is the runtime's own start."""
-    asked_s: list[float] = []
-    start = machine.runtime.start
-
-    async def timed(id: str) -> Any:
-        asked_s.append(time.monotonic())
-        return await start(id)
-
-    monkeypatch.setattr(machine.runtime, "start", timed)
-    for first in range(1, 21, 5):  # a busy machine makes some rounds slow; a slow agent makes all slow
-        wanted = desired(*range(first, first + 5))
-        machine.agent.set_desired(wanted)
-        await machine.until(lambda pids, wanted=wanted: set(pids) == {f"{key.text}-main" for key in wanted})
-        await asyncio.sleep(0.5)
-        asked_s.clear()
-        killed_s, took_s = [], []
-        for id, pid in (await machine.pids()).items():
-            killed_s.append(time.monotonic())
-            os.kill(pid, signal.SIGKILL)
-            took_s.append(await machine.until(lambda pids, id=id, pid=pid: pids.get(id, pid) != pid))
-        waits_s = sorted(asked - killed for asked, killed in zip(asked_s, killed_s, strict=True))
-        print("killed → asked to start:", [round(one, 3) for one in waits_s], "→ runs:", [round(one, 3) for one in took_s])
-        if statistics.median(waits_s) <= 0.1 and max(took_s) <= 5:
-            break
-    assert statistics.median(waits_s) <= 0.1
-    assert max(took_s) <= 5
+async def test_containerds_event_alone_restarts_a_killed_container(machine: Machine, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A unit test shows in virtual time that the agent does not pause, and bench/orchestrators.py measures the whole."""
+    monkeypatch.setattr("veil.agent.agent.RESYNC_S", 3600.0)  # one resync is due already, and can restart only one of them
+    wanted = desired(1, 2, 3)
+    machine.agent.set_desired(wanted)
+    await machine.until(lambda pids: set(pids) == {f"{key.text}-main" for key in wanted})
+    for id, pid in (await machine.pids()).items():
+        os.kill(pid, signal.SIGKILL)
+        await machine.until(lambda pids, id=id, pid=pid: pids.get(id, pid) != pid)
+    await until(lambda: [status.restarts for status in machine.agent.statuses().values()] == [1, 1, 1])
 
 
 async def test_probes_and_init_containers(machine: Machine) -> None:

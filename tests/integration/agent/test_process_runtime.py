@@ -3,7 +3,6 @@
 import asyncio
 import os
 import signal
-import statistics
 import sys
 import time
 from collections.abc import AsyncIterator, Callable
@@ -83,21 +82,15 @@ def runs(count: int) -> Callable[[list[Container]], bool]:
     return lambda views: [view.state for view in views] == [ContainerState.RUNNING] * count
 
 
-async def test_a_killed_container_runs_again_within_0_3_s(machine: Machine) -> None:
+async def test_the_runtimes_event_alone_restarts_a_killed_container(machine: Machine, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("veil.agent.agent.RESYNC_S", 3600.0)
     agent = await machine.start()
-    for first in range(0, 25, 5):  # a busy machine makes some rounds slow; a slow agent makes all slow
-        agent.set_desired({})
-        await machine.until(runs(0), ENOUGH_S)
-        agent.set_desired({one.key: one for one in (agent_process.desired(first + number, FOREVER) for number in range(5))})
-        await machine.until(runs(5), ENOUGH_S)
-        await asyncio.sleep(0.3)
-        took_s = []
-        for id, pid in (await machine.running()).items():
-            os.kill(pid, signal.SIGKILL)
-            took_s.append(await machine.until(lambda views, id=id, pid=pid: back(views, id, pid), ENOUGH_S))
-        if statistics.median(took_s) <= 0.3:
-            break
-    assert statistics.median(took_s) <= 0.3, took_s
+    agent.set_desired({wanted.key: wanted for wanted in (agent_process.desired(number, FOREVER) for number in range(3))})
+    await machine.until(runs(3), ENOUGH_S)
+    for id, pid in (await machine.running()).items():
+        os.kill(pid, signal.SIGKILL)
+        await machine.until(lambda views, id=id, pid=pid: back(views, id, pid), ENOUGH_S)
+    await until(lambda: [status.restarts for status in agent.statuses().values()] == [1, 1, 1])
 
 
 def back(views: list[Container], id: str, pid: int) -> bool:
