@@ -9,6 +9,7 @@ from tests.integration.runtime.guests.guest_readings import LOAD, READ_ALL, asse
 from tests.machine.guest import kernels
 from tests.machine.member import Member, soon
 from tests.machine.programs import cgroup_of, container, deployment, pid_of, ready, running
+from tests.total_memory import CUT_TOTAL
 
 MEMORY_BYTES, DISK_BYTES = 1 << 30, 2 << 30
 GUESTS = "/sys/fs/cgroup/veil/guests"
@@ -38,7 +39,7 @@ def first_process_sees(member: Member) -> int:
     pid = pid_of(member.guest, "curious")
     answer = f"/proc/{pid}/root/dev/shm/answer"
     member.guest.run(f"rm -f {answer}; kill -USR1 {pid}")
-    return int(soon(lambda: member.guest.attempt(f"grep Mem: {answer}").stdout, "it is answered").split()[1])
+    return int(soon(lambda: member.guest.attempt(f"<{answer} {CUT_TOTAL}").stdout, "it is answered"))
 
 
 def assert_load_is_hidden(member: Member) -> None:

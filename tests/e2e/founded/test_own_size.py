@@ -6,12 +6,13 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
+from tests.total_memory import PRINT_TOTAL
 from tests.waiting import eventually
 from veil.lending.stored import read_terms
 
 pytestmark = [pytest.mark.e2e, pytest.mark.founded]
 
-READ = "echo $VEIL_NODE $MEMORY; free -b | awk '/Mem:/ {print $2}'; nproc; cat /proc/diskstats; ls /sys/block"
+READ = f"echo $VEIL_NODE $MEMORY; {PRINT_TOTAL}; nproc; cat /proc/diskstats; ls /sys/block"
 
 
 def test_a_guest_without_limits_reads_the_share(cluster: Cluster, tmp_path: Path) -> None:

@@ -9,6 +9,7 @@ from pathlib import Path
 import psutil
 import pytest
 
+from tests.total_memory import PRINT_TOTAL
 from veil.runtime.containerd import ContainerdRuntime
 from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
@@ -64,7 +65,7 @@ async def test_memory_load_and_processors_are_its_own(
 async def test_sysinfo_has_its_own_memory(runtime: ContainerdRuntime, spec: ContainerSpec) -> None:
     await runtime.create(spec)
     await runtime.start("it")
-    assert int((await said(runtime, "free -b")).split("Mem:")[1].split()[0]) == spec.memory_bytes
+    assert int(await said(runtime, PRINT_TOTAL)) == spec.memory_bytes
 
 
 async def test_the_owners_monitor_reads_the_machine(runtime: ContainerdRuntime, spec: ContainerSpec) -> None:
@@ -82,7 +83,7 @@ async def test_the_owners_monitor_reads_the_machine(runtime: ContainerdRuntime, 
 async def test_with_the_machines_processes_it_has_the_machines_memory(runtime: ContainerdRuntime, spec: ContainerSpec) -> None:
     await runtime.create(replace(spec, host_pid=True))
     await runtime.start("it")
-    assert int((await said(runtime, "free -b")).split("Mem:")[1].split()[0]) == psutil.virtual_memory().total
+    assert int(await said(runtime, PRINT_TOTAL)) == psutil.virtual_memory().total
 
 
 def files_with(text: str, private: PrivateContainerd) -> set[str]:

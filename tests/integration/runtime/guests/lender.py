@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.doubles.disk_key import DISK_KEY
+from tests.total_memory import PRINT_TOTAL
 from veil.runtime.containerd.driver import Confinement, ContainerdRuntime
 from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
@@ -53,7 +54,7 @@ class Lender:
 
     async def memory_bytes(self, id: str) -> int:
         """Returns what sysinfo(2) says in an exec."""
-        return int(await self.shell(id, "free -b | awk '/Mem:/ {print $2}'"))
+        return int(await self.shell(id, PRINT_TOTAL))
 
     def output(self, id: str) -> list[str]:
         return (self.directory / id).read_text().splitlines()

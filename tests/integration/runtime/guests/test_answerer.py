@@ -11,6 +11,7 @@ import pytest
 
 from tests.integration.runtime.guests.lender import Lender, machines_programs
 from tests.integration.runtime.waiting import eventually
+from tests.total_memory import PRINT_TOTAL
 from veil.runtime.containerd.isolation import answerer
 from veil.runtime.containerd.isolation.answerer import ANSWERER, CPU_BURST_S, CPU_PART, KEEPER
 from veil.runtime.machine.leftovers import cgroup_members
@@ -19,7 +20,7 @@ from veil.runtime.machine.mounts import mounts
 pytestmark = pytest.mark.runtime
 
 MEMORY_BYTES = 64 << 20
-ASKS = "while :; do free -b | awk '/Mem:/ {print $2}'; usleep 20000; done"
+ASKS = f"while :; do {PRINT_TOTAL}; usleep 20000; done"
 
 
 def processes(lender: Lender) -> dict[str, psutil.Process]:
