@@ -2,6 +2,7 @@
 
 import io
 import textwrap
+from ipaddress import ip_address
 from pathlib import Path
 
 import pytest
@@ -52,6 +53,20 @@ def test_a_line_is_pasted_in_pieces_and_a_processor_without_avx2_is_refused(
     assert run(["join", "--yes", "--no-systemd", "--share=50", "--address=192.0.2.1", f"--dir={tmp_path}"]) == 2
     assert "lacks AVX2" in capsys.readouterr().err
     assert not any(tmp_path.iterdir())
+
+
+@pytest.mark.parametrize(
+    ("address", "is_warned_of"), [("192.0.2.1", False), ("192.0.2.2", True), ("127.86.0.1", False), ("lab.example", False)]
+)
+def test_an_address_that_the_machine_does_not_have_is_warned_of(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, address: str, is_warned_of: bool
+) -> None:
+    monkeypatch.setattr("veil.cli.founding.machine.NewMachine._lacks", lambda self: ())
+    monkeypatch.setattr("veil.cli.founding.machine.machine_addresses", lambda: [ip_address("192.0.2.1")])
+    monkeypatch.setattr("veil.fhe.kernel.instruction_sets.of_processor", list)  # ends the command after the checks
+    line = replace(LINE, processor=b"ours").text
+    assert run(["join", line, "--yes", "--no-systemd", f"--address={address}", f"--dir={tmp_path}"]) == 2
+    assert (f"no interface of this machine has {address}" in capsys.readouterr().err) == is_warned_of
 
 
 def test_a_begun_machine_keeps_its_invitation_and_its_answers(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

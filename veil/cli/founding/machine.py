@@ -8,6 +8,7 @@ import time
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
+from ipaddress import ip_address
 from pathlib import Path
 
 import psutil
@@ -25,6 +26,7 @@ from veil.cli.founding.report import own_node, unmet
 from veil.cli.nodes import init
 from veil.cli.nodes.evaluator import install_evaluator
 from veil.cli.nodes.first_share import store_terms
+from veil.cli.output import print_warning
 from veil.cli.registry import administration
 from veil.cli.registry.values import ether
 from veil.client import kubeconfig
@@ -47,6 +49,7 @@ from veil.members_chain import files
 from veil.members_chain.checkpoint import has_reached
 from veil.members_chain.programs.install import FOLDERS, GO_HINT, install_programs, missing_programs
 from veil.members_chain.status import chain_status
+from veil.mesh.interfaces import machine_addresses
 from veil.mesh.loopback import is_dev_machine, listen_host
 from veil.node.epochs.consent_files import ConsentFiles
 from veil.node_backup.restoring import is_half_restored
@@ -101,6 +104,10 @@ class NewMachine:
             raise Conflict(f"a restore into {self.directory} was interrupted", hint="run `veil node restore FILE` again")
         self._recall_environment()
         self._require("this machine has what a member needs", self._lacks())
+        if not self.answers.organisation and _is_elsewhere(address := self.answers.address):
+            print_warning(
+                f"--address: no interface of this machine has {address}. That is right only if a router forwards it here"
+            )
         if self.kind is JoinKind.ORGANISATION and installed.missing():
             install_evaluator()
         if self.answers.runs_chain and missing_programs():
@@ -351,6 +358,14 @@ def _address_faults(address: str) -> Iterator[str]:
         socket.getaddrinfo(address, None)  # noqa: TID251 - the operator names the own machine
     except (OSError, UnicodeError):
         yield f"--address: {address} does not resolve. If only the others can resolve it, add it to /etc/hosts"
+
+
+def _is_elsewhere(address: str) -> bool:
+    """True for an IP address that this machine does not have: a router's, or a mistyped one."""
+    try:
+        return ip_address(address) not in machine_addresses() and not is_dev_machine(address)
+    except ValueError:  # a name, which may resolve differently for the others
+        return False
 
 
 def _is_taken(host: str, port: int) -> bool:
