@@ -293,7 +293,7 @@ class Cluster:
         for one in renewals:
             receiver = self.nodes[one.peer]
             if not receiver.is_alive or shard_of(one.key.object_id) not in receiver.acting:
-                holder.core.renewals.end_heard(one.key, one.peer, one.record.number)
+                holder.core.renewals.note_answer(one.key, one.peer, one.record.number)
             elif holder.said.get(one.key) != one.record.number or self._needs_answer(holder, one.key):
                 holder.said[one.key] = one.record.number
                 letters.setdefault(receiver, []).append(one)

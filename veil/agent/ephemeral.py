@@ -52,7 +52,7 @@ class EphemeralContainers:
         return self._known[key]
 
     def add(self, desired: DesiredInstance, container: Obj, runtime: Runtime) -> None:
-        """Adds a container, which the next look starts.
+        """Adds a container, which :meth:`tend` starts.
 
         Raises InvalidInput, Conflict, AlreadyExists, LimitExceeded, Unavailable.
         """

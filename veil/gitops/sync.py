@@ -204,9 +204,9 @@ class Syncer(Generic[R]):
         waited_s = now_s - self._waiting[uid][1]
         timeout_s = next(unit.timeout_s for unit in described.units if unit.name == obstacle.step.unit)
         where = f"commit {described.commit[:SHORT_DIGITS]}, {obstacle.step}: {display_name(obstacle.identity)}"
-        why = without_secrets(obstacle.ailment.why, described.secrets)
-        if obstacle.ailment.has_failed or waited_s > timeout_s:
-            state = "has failed" if obstacle.ailment.has_failed else f"is not healthy after {timeout_s:g} s"
+        why = without_secrets(obstacle.problem.why, described.secrets)
+        if obstacle.problem.has_failed or waited_s > timeout_s:
+            state = "has failed" if obstacle.problem.has_failed else f"is not healthy after {timeout_s:g} s"
             raise StepFailed(f"{where} {state}: {why}", hint="later steps are not applied: push a correction or a revert")
         await report.waits(StepWaits(f"{where} is awaited: {why}"))
         return min(LOOK_MAX_S, max(LOOK_MIN_S, waited_s * LOOK_SHARE))

@@ -1,4 +1,4 @@
-"""A node's duties are its level-triggered loops: each reads the whole state and does what is missing. Nothing is decided here."""
+"""Lists a node's loops, its duties. Each reads the whole state and does what is missing. The parts decide, not this module."""
 
 import asyncio
 import logging

@@ -284,7 +284,7 @@ class Core:
         binding, report = self.holdings.get(sent.key), sent.record.report
         if ack.reply is None or not isinstance(report, Renew):
             return []
-        self.renewals.end_heard(sent.key, sent.peer, sent.record.number)
+        self.renewals.note_answer(sent.key, sent.peer, sent.record.number)
         is_current = binding is not None and leaf_of(binding.leaf) == report.bound.leaf
         return self._report_locally(self.holdings.on_renew_reply(sent.key, sent.peer, ack.reply)) if is_current else []
 

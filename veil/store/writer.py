@@ -228,9 +228,9 @@ class Writer:
         self._tables.erase(OBJECTS, kind, object_id, block=self._block)
         self._tables.erase(BEGUN, kind, object_id, block=self._block)
         if before is not None:
-            self._remember(before)
+            self._note_data_left_behind(before)
 
-    def _remember(self, deleted: ObjectRow) -> None:
+    def _note_data_left_behind(self, deleted: ObjectRow) -> None:
         """Notes data that is left behind, and whose it was: a deleted namespace's name is free for other owners."""
         if leaves_data_behind(deleted):
             at_s = self._time_s or (self._tip.timestamp_s if self._tip else 0)

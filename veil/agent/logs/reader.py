@@ -36,7 +36,7 @@ class LogReader:
         self._parts: list[_Part] = []
         """What is to be read, in order; the last is the file that is written to."""
         self._seen_rotations = 0
-        self._in_line = False
+        self._is_inside_line = False
 
     def seek(self, tail_lines: int | None, oldest_s: float | None) -> None:
         """Moves to where reading begins. A file that does not exist yet is read from its beginning."""
@@ -57,12 +57,12 @@ class LogReader:
 
     def take(self, *, whole_lines: bool, now_s: float) -> bytes:
         """Returns the next bytes, if any (``whole_lines``: up to the last newline, so that streams do not mix)."""
-        self._keep_up()
+        self._follow_rotations()
         while self._parts:
             part, growing = self._parts[0], len(self._parts) == 1
             chunk = part.next(whole_lines=whole_lines and growing)
             if not chunk and growing:
-                if not self._replaced():
+                if not self._is_replaced():
                     return b""
                 chunk = part.next(whole_lines=False)
             if chunk:
@@ -70,8 +70,8 @@ class LogReader:
             part.file.close()
             self._parts.pop(0)
             if growing:
-                self._in_line = False
-                self._keep_up()
+                self._is_inside_line = False
+                self._follow_rotations()
         return b""
 
     def close(self) -> None:
@@ -79,7 +79,7 @@ class LogReader:
             part.file.close()
         self._parts = []
 
-    def _keep_up(self) -> None:
+    def _follow_rotations(self) -> None:
         """Catches up with the rotations since the last call, so that what was rotated away is read from its new file."""
         with self._lock:
             missed = self._rotations() - self._seen_rotations
@@ -96,7 +96,7 @@ class LogReader:
                         self._parts.append(_Part(path, cut.offset if number == missed else 0))
                 self._parts.append(_Part(self._path))
 
-    def _replaced(self) -> bool:
+    def _is_replaced(self) -> bool:
         """True if the file of a run that began since has replaced the one that is being read."""
         try:
             return os.stat(self._path).st_ino != os.fstat(self._parts[-1].file.fileno()).st_ino
@@ -108,11 +108,11 @@ class LogReader:
         if part is self._parts[-1] and (not part.arrivals or part.arrivals[-1].end < part.offset):
             part.arrivals = load(self._path)
         for line in _lines(chunk):
-            if not self._in_line:
+            if not self._is_inside_line:
                 yield _stamp(arrived_s(part.arrivals, offset, now_s))
             yield line
             offset += len(line)
-            self._in_line = not line.endswith(b"\n")
+            self._is_inside_line = not line.endswith(b"\n")
 
 
 class _Part:

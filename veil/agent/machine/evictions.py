@@ -1,8 +1,8 @@
-"""Finds the Instances to evict: those that hold more disk than they may, or the most of what the machine runs out of.
+"""Finds the Instances to evict: those above a disk limit, and the largest user of a resource that the machine runs out of.
 
 This module checks periodically, and remembers such Instances until the agent has ended them and freed their disk. An Instance
 that may run again restarts after a pause, with its init containers and with empty volumes. Any other is marked in a file, so that
-no later agent takes it for one that has not run yet.
+the node does not start it after its own restart.
 
 On a node with a share, guests are judged apart, by their own limits and the share. The machine's pressure ends only the owner's.
 """
@@ -166,6 +166,7 @@ class Evictions:
         return parts
 
     def _none_is_leaving(self, plans: Mapping[ReplicaKey, InstancePlan]) -> bool:
+        """True if no eviction is under way. One that is may free enough, so the next waits for it."""
         return not any(key in self._pending or self.is_paused(key) for key in plans)
 
     async def _enforce_limits(self, plans: Mapping[ReplicaKey, InstancePlan]) -> list[tuple[ReplicaKey, InstancePlan, Held]]:

@@ -15,7 +15,7 @@ from veil.gitops.build.units import ROOT
 from veil.gitops.cluster import Cluster
 from veil.gitops.commit_reader import ReadCommit
 from veil.gitops.hooks import FAILED, SUCCEEDED, SyncPhase
-from veil.gitops.order.health import Unhealthy, ailment_of
+from veil.gitops.order.health import Unhealthy, health_problem
 from veil.gitops.order.progress import UnitProgress, continued, recorded
 from veil.gitops.order.runs import is_run, start_run
 from veil.gitops.order.steps import StepName, steps_of
@@ -32,7 +32,7 @@ class SyncObstacle(NamedTuple):
 
     step: StepName
     identity: Identity
-    ailment: Unhealthy
+    problem: Unhealthy
 
 
 class SyncPass:
@@ -137,8 +137,8 @@ class SyncPass:
     def _obstacle(self, step: StepName, identity: Identity) -> SyncObstacle | None:
         if identity in self._plan.hooks or identity not in self._live or identity == self._itself:
             return None
-        ailment = ailment_of(self._live[identity])
-        return SyncObstacle(step, identity, ailment) if ailment else None
+        problem = health_problem(self._live[identity])
+        return SyncObstacle(step, identity, problem) if problem else None
 
     def _is_due(self, step: StepName, identity: Identity) -> bool:
         if identity not in self._plan.hooks or (progress := self._progress[step.unit]).done:
@@ -155,20 +155,20 @@ class SyncPass:
         started = live if live and is_run(live, run) else None
         if key not in progress.hooks:
             wanted = self._facts.wanted[identity]
-            ailment = ailment_of(started) if started else await start_run(self._cluster, self._facts.uid, wanted, live, run)
-            if ailment and not (started and ailment.has_failed):
+            problem = health_problem(started) if started else await start_run(self._cluster, self._facts.uid, wanted, live, run)
+            if problem and not (started and problem.has_failed):
                 self._under_way.add(identity)
-                return SyncObstacle(step, identity, ailment)
-            progress.hooks[key] = FAILED if ailment else SUCCEEDED
-            if ailment and step.phase != SyncPhase.SyncFail:
+                return SyncObstacle(step, identity, problem)
+            progress.hooks[key] = FAILED if problem else SUCCEEDED
+            if problem and step.phase != SyncPhase.SyncFail:
                 progress.failed_commit = self._commit
             await self._record()
         if started and hooks.is_deleted_after(self._facts.wanted[identity].obj, progress.hooks[key]):
             await self._cluster.remove(identity, started["metadata"]["uid"])
         if progress.hooks[key] == SUCCEEDED:
             return None
-        ailment = ailment_of(started) if started else None
-        why = ailment.why if ailment and ailment.has_failed else "the hook ended with an error"
+        problem = health_problem(started) if started else None
+        why = problem.why if problem and problem.has_failed else "the hook ended with an error"
         return SyncObstacle(step, identity, Unhealthy(why, has_failed=True))
 
     async def _record(self) -> None:
@@ -181,4 +181,4 @@ def _key(step: StepName, identity: Identity) -> str:
 
 
 def _worst(obstacles: Sequence[SyncObstacle | None]) -> SyncObstacle | None:
-    return max(filter(None, obstacles), key=lambda obstacle: obstacle.ailment.has_failed, default=None)
+    return max(filter(None, obstacles), key=lambda obstacle: obstacle.problem.has_failed, default=None)

@@ -6,8 +6,11 @@ Other kinds are healthy at once. A claim gets its node only with its first pod, 
 from typing import NamedTuple
 
 from veil.manifest.ending import is_to_end
+from veil.manifest.values.conditions import StatusCondition, find_condition
 from veil.rollout.status import COMPLETE, PAUSED
 from veil.types import Obj
+
+NO_STATUS = "it has no status yet"
 
 
 class Unhealthy(NamedTuple):
@@ -17,23 +20,35 @@ class Unhealthy(NamedTuple):
     has_failed: bool = False
 
 
-def ailment_of(obj: Obj) -> Unhealthy | None:
-    """Returns None for a healthy object."""
-    if obj["kind"] not in ("Workload", "GitSource"):
-        return None
-    generation = obj["metadata"].get("generation", 0)
-    listed = (obj.get("status") or {}).get("conditions") or ()
-    conditions = {entry["type"]: entry for entry in listed if entry.get("observedGeneration", 0) >= generation}
-
-    def field(kind: str, name: str) -> str:
-        return str(conditions.get(kind, {}).get(name, ""))
-
+def health_problem(obj: Obj) -> Unhealthy | None:
+    """Returns why an object is not healthy; None if it is."""
+    if obj["kind"] == "Workload":
+        return _workload_problem(obj)
     if obj["kind"] == "GitSource":
-        is_healthy, why = field("Ready", "status") == "True", field("Ready", "reason")
-    elif field("Failed", "status") == "True":
-        return Unhealthy(f"{field('Failed', 'reason')}: {field('Failed', 'message')}", has_failed=True)
+        ready = _current_condition(obj, "Ready")
+        return None if ready.get("status") == "True" else Unhealthy(ready.get("reason") or NO_STATUS)
+    return None
+
+
+def _workload_problem(workload: Obj) -> Unhealthy | None:
+    failed = _current_condition(workload, "Failed")
+    if failed.get("status") == "True":
+        return Unhealthy(f"{failed.get('reason', '')}: {failed.get('message', '')}", has_failed=True)
+    if is_to_end(workload["spec"]):
+        progress = _current_condition(workload, "Complete")
+        is_healthy = progress.get("status") == "True"
     else:
-        ends = is_to_end(obj["spec"])
-        is_healthy = field("Complete", "status") == "True" if ends else field("Progressing", "reason") in (COMPLETE, PAUSED)
-        why = field("Available" if field("Available", "status") == "False" else "Complete" if ends else "Progressing", "message")
-    return None if is_healthy else Unhealthy(why or "it has no status yet")
+        progress = _current_condition(workload, "Progressing")
+        is_healthy = progress.get("reason") in (COMPLETE, PAUSED)
+    if is_healthy:
+        return None
+    available = _current_condition(workload, "Available")
+    cause = available if available.get("status") == "False" else progress
+    return Unhealthy(cause.get("message") or NO_STATUS)
+
+
+def _current_condition(obj: Obj, kind: str) -> StatusCondition:
+    """Returns the condition of this type; empty if it describes an earlier generation of the object."""
+    condition = find_condition(obj, kind)
+    is_current = condition.get("observedGeneration", 0) >= obj["metadata"].get("generation", 0)
+    return condition if is_current else StatusCondition()

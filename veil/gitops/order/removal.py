@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable, Collection, Mapping
 from veil.errors import InvalidInput, StepFailed, StepWaits, VeilError
 from veil.gitops.cluster import Cluster
 from veil.gitops.hooks import POST_DELETE, PRE_DELETE
-from veil.gitops.order.health import Unhealthy, ailment_of
+from veil.gitops.order.health import Unhealthy, health_problem
 from veil.gitops.order.runs import is_run, start_run
 from veil.gitops.order.stored_hooks import StoredHooks, stored_in
 from veil.gitops.owned_fields import as_applied
@@ -82,20 +82,20 @@ class HookedRemoval:
                 identity = identity_of(hook.obj)
                 where = f"{stored.unit or 'the folder'}, {event}: {display_name(identity)}"
                 try:
-                    ailment = await self._run(identity, hook, run)
+                    problem = await self._run(identity, hook, run)
                 except VeilError as error:  # its words may quote a secret of a commit that this node has not read
                     kind = StepWaits if error.retryable else StepFailed
                     raise kind(f"{where} cannot be started with an editor's rights: {error.reason}; {_way_out(secret)}") from None
-                if ailment and ailment.has_failed:
+                if problem and problem.has_failed:
                     raise StepFailed(f"{where} has failed", hint=f"read its log, and delete it to try again; {_way_out(secret)}")
-                if ailment:
+                if problem:
                     raise StepWaits(f"{where} is awaited; {_way_out(secret)}")
 
     async def _run(self, identity: Identity, hook: DescribedObject, run: str) -> Unhealthy | None:
         live = self._facts.live.get(identity)
         if identity[0] == "Workload":
             if live and is_run(live, run):
-                return ailment_of(live)
+                return health_problem(live)
             return await start_run(self._cluster, self._facts.uid, hook, live, run)
         if live is None or self._is_spent(identity):
             await self._cluster.apply(as_applied(hook.obj, self._facts.uid, identity), written_as=hook.written_as)

@@ -90,7 +90,7 @@ def make_protocols(base: Foundation, state: ClusterState, work: Execution, later
         ),
         containers=MeshContainers(mesh=mesh, access=access, clock=base.clock, here=present.containers, reports=state.reports),
         rounds=MeshRounds(
-            identity=identity, mesh=mesh, view=state.view, noted=placement.rounds_of, coordinators=placement.coordinators_of
+            identity=identity, mesh=mesh, view=state.view, own_rounds=placement.rounds_of, coordinators=placement.coordinators_of
         ),
         posts=MeshPosts(mesh, base.settings.directory, base.clock),
     )

@@ -22,8 +22,8 @@ DEADLINE_S = 3.0
 class MeshRounds:
     """Implements the API's RoundSource, and answers other nodes.
 
-    ``noted`` returns the rounds of a workload that this node coordinated. ``coordinators`` returns the nodes that may coordinate
-    it now.
+    ``own_rounds`` returns the rounds of a workload that this node coordinated. ``coordinators`` returns the nodes that may
+    coordinate it now.
     """
 
     def __init__(
@@ -32,13 +32,13 @@ class MeshRounds:
         identity: Identity,
         mesh: Mesh,
         view: NodeView,
-        noted: Callable[[ObjectId], list[RoundSummary]],
+        own_rounds: Callable[[ObjectId], list[RoundSummary]],
         coordinators: Callable[[ObjectId], Iterable[PeerId]],
     ) -> None:
         self._identity = identity
         self._mesh = mesh
         self._view = view
-        self._noted = noted
+        self._own_rounds = own_rounds
         self._coordinators = coordinators
         mesh.serve(ROUNDS, self._serve)
 
@@ -71,7 +71,7 @@ class MeshRounds:
         return encode(RoundsAnswer(notes=self._own_notes(workload_id)))
 
     def _own_notes(self, workload_id: ObjectId) -> tuple[RoundNote, ...]:
-        return tuple(_to_message(noted) for noted in self._noted(workload_id)[-NOTES_MAX:])
+        return tuple(_to_message(summary) for summary in self._own_rounds(workload_id)[-NOTES_MAX:])
 
     def _format_round(self, coordinator: PeerId, note: RoundNote) -> Obj:
         steps = sorted(note.steps_ms.items(), key=lambda step: step[1])
@@ -94,16 +94,16 @@ class MeshRounds:
         return {"node": row.name if row else "", "peer": peer_id_text(peer)}
 
 
-def _to_message(noted: RoundSummary) -> RoundNote:
+def _to_message(summary: RoundSummary) -> RoundNote:
     return RoundNote(
-        round=noted.round,
-        generation=noted.generation,
-        replicas=tuple(noted.replicas),
-        epoch=noted.epoch,
-        opened_s=noted.opened_s,
-        candidates=noted.candidates,
-        left_out=tuple(noted.left_out),
-        steps_ms=dict(noted.steps_ms),
-        outcome=noted.outcome,
-        message=noted.message[:200],
+        round=summary.round,
+        generation=summary.generation,
+        replicas=tuple(summary.replicas),
+        epoch=summary.epoch,
+        opened_s=summary.opened_s,
+        candidates=summary.candidates,
+        left_out=tuple(summary.left_out),
+        steps_ms=dict(summary.steps_ms),
+        outcome=summary.outcome,
+        message=summary.message[:200],
     )

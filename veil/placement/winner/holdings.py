@@ -173,7 +173,7 @@ class Holdings:
             for other, binding in self._held.items()
             if other != key and (other.object_id != key.object_id or other.generation == key.generation)
         ]
-        active = [binding for binding in held if binding.state != "superseded" and not self._renewals.says_ended(binding.key)]
+        active = [binding for binding in held if binding.state != "superseded" and not self._renewals.has_finished(binding.key)]
         return frozenset(port for binding in active for port in decode(binding.resources, Resources).needs.ports)
 
     def permit(self, key: ReplicaKey) -> Permit:
@@ -230,7 +230,9 @@ class Holdings:
     def unfinished(self) -> list[Binding]:
         """Returns the bindings of the replicas that run here, or are to."""
         return [
-            binding for binding in self.bindings() if binding.state != "superseded" and not self._renewals.says_ended(binding.key)
+            binding
+            for binding in self.bindings()
+            if binding.state != "superseded" and not self._renewals.has_finished(binding.key)
         ]
 
     def note_finished(self, key: ReplicaKey) -> None:
@@ -333,7 +335,7 @@ class Holdings:
 
     def on_renew_reply(self, key: ReplicaKey, peer: PeerId, reply: RenewReply) -> Effects:
         binding = self._held.get(key)
-        if binding is None or not self._renewals.counts(binding, peer):
+        if binding is None or not self._renewals.is_coordinator(binding, peer):
             return []
         if not reply.keep:
             return self._end(key, reply.reason) if self._is_to_stop(binding, peer, reply.reason) else []
@@ -355,7 +357,7 @@ class Holdings:
         ):
             return False  # its logs stay until its deletion, although a coordinator retires finished work whose node was away
         kept_s = self._progress[binding.key].sole_s
-        if self._renewals.says_ended(binding.key):
+        if self._renewals.has_finished(binding.key):
             return True
         if kept_s is None or not self._is_guarded(binding):
             is_founded = self._dismissals.is_founded_unguarded(binding.key, peer)

@@ -1,8 +1,8 @@
-"""A winner tells the coordinators and home nodes, at a constant cadence, what it holds and how it is.
+"""A node reports the state of its replicas to their coordinators and home nodes, at a constant period. That renews their leases.
 
-Renewals go to all ranks that may act for the shard, so that the rank that takes over has heard of the binding or will within a
-cadence. Only one of those ranks can end a binding, by its reply. All that a node holds is renewed at the same moment, so that
-one message can carry it (:mod:`veil.placement.status.batches`); each node has its own moment.
+Renewals go to every coordinator that may act for the shard, so a stand-in that takes over learns of a binding within one period.
+Only the reply of such a coordinator can end a binding. A node renews all its replicas at the same moment, so that one message
+can carry them (:mod:`veil.placement.status.batches`). Each node has another moment.
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -37,7 +37,7 @@ class _End:
     """Holds the last record of a replica that has stopped here, and the receivers that have not acknowledged it."""
 
     record: StatusRecord
-    unheard: set[PeerId]
+    unanswered_by: set[PeerId]
     until_s: float
 
 
@@ -89,7 +89,7 @@ class RenewalSchedule:
         """Returns what the agent last said of the replica."""
         return self._status.get(key)
 
-    def says_ended(self, key: ReplicaKey) -> bool:
+    def has_finished(self, key: ReplicaKey) -> bool:
         """True if the agent last reported the replica as Succeeded or Failed, so that nothing of it runs again."""
         status = self._status.get(key)
         return status is not None and status.phase in ("Succeeded", "Failed")
@@ -101,7 +101,7 @@ class RenewalSchedule:
         self._records.pop(key, None)
 
     def due(self, bindings: Iterable[Binding]) -> Effects:
-        """Sends the renewals that are due, and repeats the ends that were not heard yet."""
+        """Sends the renewals that are due, and repeats the ends that a receiver has not answered yet."""
         now, effects = self.local.now(), Effects()
         for binding in bindings:
             key = binding.key
@@ -133,7 +133,7 @@ class RenewalSchedule:
         """Returns the binding's record, which keeps its number while nothing changes."""
         key, claim = binding.key, claim_of(binding)
         status, details = self._status_of(binding), StatusDetails() if binding.state == "reserved" else self.details(key)
-        if key in self.notices and not self.says_ended(key):
+        if key in self.notices and not self.has_finished(key):
             status, details = _with_notice(status, details, *self.notices[key])
         renew = Renew(bound=claim.bound, status=status, moving=key in self.moving and binding.state == "bound")
         last = self._records.get(key)
@@ -160,11 +160,11 @@ class RenewalSchedule:
         self._ends_due_s = self._next_s()
         return [SendStatus(peer, key, record) for peer in receivers]
 
-    def end_heard(self, key: ReplicaKey, peer: PeerId, number: int) -> None:
+    def note_answer(self, key: ReplicaKey, peer: PeerId, number: int) -> None:
         """Notes that ``peer`` has answered the record ``number``. If that reported a replica's end, ``peer`` gets it no more."""
         if (end := self._ends.get(key)) is not None and end.record.number == number:
-            end.unheard.discard(peer)
-            if not end.unheard:
+            end.unanswered_by.discard(peer)
+            if not end.unanswered_by:
                 del self._ends[key]
 
     def _repeat_ends(self, now: float) -> Effects:
@@ -172,12 +172,12 @@ class RenewalSchedule:
             return []
         self._ends_due_s = self._next_s()
         self._ends = {key: end for key, end in self._ends.items() if now < end.until_s}
-        return [SendStatus(peer, key, end.record) for key, end in self._ends.items() for peer in sorted(end.unheard)]
+        return [SendStatus(peer, key, end.record) for key, end in self._ends.items() for peer in sorted(end.unanswered_by)]
 
     # receivers and statuses
 
-    def counts(self, binding: Binding, peer: PeerId) -> bool:
-        """True if a reply of ``peer`` means anything: it is one of the shard's coordinators."""
+    def is_coordinator(self, binding: Binding, peer: PeerId) -> bool:
+        """True if ``peer`` is a coordinator of the binding's shard. Only their replies can end a binding."""
         if not binding.bound:
             return False
         shard = Shard(bound_of(binding.bound).shard)

@@ -35,7 +35,7 @@ def source(world: World, identity: Identity, notes: RoundHistory) -> MeshRounds:
         identity=identity,
         mesh=world.network.mesh(identity.peer_id),
         view=world.view,
-        noted=notes.rounds_of,
+        own_rounds=notes.rounds_of,
         coordinators=lambda of: (world.identity.peer_id, world.other.peer_id),
     )
 
