@@ -12,9 +12,9 @@ import pytest
 from bench.virtual_node.clusters import NODE, SYSTEM, ClusterPair, a_pod
 from tests.kubernetes.stories.waiting import until
 from tests.virtual_node.looks import events_of, with_main
-from veil.client.kinds import CORE_NODES
+from veil.client.kinds import CORE_NODES, WORKLOADS
 from veil.errors import NodeUnavailable
-from veil.types import Obj
+from veil.types import ALIAS, Obj
 from veil.virtual_node.kinds import COMPONENT, remote_name
 from veil.virtual_node.kubelet.node import KUBELET_PORT
 from veil.virtual_node.pods.status import condition
@@ -27,13 +27,13 @@ def chain_events(clusters: ClusterPair) -> bytes:
         return b"".join(bytes.fromhex(one["data"][2:]) for one in json.load(answer)["result"])
 
 
-def test_the_chain_has_a_uid_and_the_node_a_budget(clusters: ClusterPair, namespace: str) -> None:
+def test_the_chain_has_only_an_alias_and_the_node_a_budget(clusters: ClusterPair, namespace: str) -> None:
     clusters.apply(namespace, with_main(a_pod("oncology"), name="sequencer"))
     uid = clusters.wait_pod(namespace, "oncology")["metadata"]["uid"]
-    published, node = chain_events(clusters), clusters.find(CORE_NODES, NODE)
-    assert [word for word in (remote_name(uid), "oncology", "sequencer", namespace) if word.encode() in published] == [
-        remote_name(uid)
-    ]
+    (workload,) = (obj["metadata"] for obj in clusters.in_veil(WORKLOADS) if obj["metadata"]["name"] == remote_name(uid))
+    alias, published, node = workload["annotations"][ALIAS], chain_events(clusters), clusters.find(CORE_NODES, NODE)
+    words = (alias, remote_name(uid), "oncology", "sequencer", namespace)
+    assert [word for word in words if word.encode() in published] == [alias]
     assert node is not None
     budget = {name: str(figure) for name, figure in clusters.values()["budget"].items()}
     assert node["status"]["capacity"] == node["status"]["allocatable"] == budget

@@ -33,5 +33,5 @@ REMOTE_PREFIX = "k-"
 
 
 def remote_name(uid: str) -> str:
-    """Returns the name in Veil of the Pod or claim with this uid. The chain publishes it."""
+    """Returns the name in Veil of the Pod or claim with this uid. It is public unless the namespace hides names."""
     return REMOTE_PREFIX + uid.replace("-", "")
