@@ -10,6 +10,8 @@ import pytest
 
 from tests.e2e.cluster.dev_cluster import ROOT, Cluster
 from tests.programs.desk import Desk
+from veil.chain.events.logs import topic_of
+from veil.wire.objects import KINDS, namespace_id
 
 _NUMBERS = count(1)
 
@@ -50,5 +52,12 @@ def with_and_without_pool(request: pytest.FixtureRequest, cluster: Cluster, desk
         (file := desk.home / "slots.yaml").write_text(pool.replace("/srv/pipelines", str(cluster.directory.with_name("shared"))))
         cluster.veil("apply", "-f", str(file), "-n", desk.namespace)
     yield
-    written = [data for log in cluster.logs() if desk.namespace.encode() in (data := bytes.fromhex(log["data"][2:]))]
-    assert any(request.module.TASK_NAME in data for data in written) != is_pooled
+    anchored = _workloads_on_chain(cluster, desk.namespace)
+    assert len(anchored) == 1 if is_pooled else len(anchored) > 1, "the chain has either the pool alone, or each task"
+
+
+def _workloads_on_chain(cluster: Cluster, namespace: str) -> set[bytes]:
+    """Returns the ids of all workloads that the namespace has ever had. The chain does not have their names."""
+    events = [[bytes.fromhex(topic[2:]) for topic in log["topics"]] for log in cluster.logs()]
+    applied = [(topics[2], int.from_bytes(topics[3])) for topics in events if topics[0] == topic_of("ObjectApplied")]
+    return {id for id, kind in applied if kind == KINDS["Workload"] and id.startswith(namespace_id(namespace))}

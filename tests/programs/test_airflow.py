@@ -11,8 +11,6 @@ from tests.programs.desk import Desk
 
 pytestmark = [pytest.mark.timeout(900), pytest.mark.usefixtures("with_and_without_pool")]
 
-TASK_NAME = b"second-"
-
 SIDECAR_IMAGE = "alpine:3.24.4"
 """The provider reads a value by running a shell in a container of this image."""
 

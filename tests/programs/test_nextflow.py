@@ -10,8 +10,6 @@ from tests.programs.desk import Desk
 
 pytestmark = [pytest.mark.timeout(900), pytest.mark.usefixtures("with_and_without_pool")]
 
-TASK_NAME = b"nf-"
-
 OPENED = ("java.lang", "java.io", "java.nio", "java.net", "java.util", "java.nio.file.spi", "sun.nio.fs", "sun.nio.ch")
 OPENED_FOR_HTTP = ("sun.net.www.protocol.http", "sun.net.www.protocol.https")
 JAVA = ("java", *(f"--add-opens=java.base/{one}=ALL-UNNAMED" for one in OPENED + OPENED_FOR_HTTP), "-XX:TieredStopAtLevel=1")

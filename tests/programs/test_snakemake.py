@@ -12,8 +12,6 @@ from tests.waiting import eventually
 
 pytestmark = [pytest.mark.timeout(900), pytest.mark.usefixtures("with_and_without_pool")]
 
-TASK_NAME = b"snakejob-"
-
 PACKAGES = images.PROGRAMS / "snakemake"
 IN_JOBS = ("AWS_ENDPOINT_URL=http://minio:9000", "PIP_NO_INDEX=1", "PIP_NO_DEPS=1", "PIP_FIND_LINKS=/packages/wheels")
 """Each Job begins by installing the storage plugin with pip."""
