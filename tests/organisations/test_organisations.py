@@ -6,6 +6,7 @@ import os
 import re
 import shutil
 import signal
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -29,8 +30,8 @@ DELAY_S = 30 * 24 * 3600
 
 @pytest.mark.timeout(2400)
 def test_by_the_manual_alone(programs: Path) -> None:
-    with machines("abcd") as cluster:  # the first three found the cluster
-        story = Story(cluster, programs)
+    with machines("abcdz") as cluster:  # the first three found the cluster; the last has a tiny disk, of which it lends nothing
+        story = Story(replace(cluster, machines=cluster.machines[:-1]), programs)
         asyncio.run(story.tell())
         directory = cluster.directory
     assert not left_behind(directory)
