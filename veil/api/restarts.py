@@ -34,14 +34,19 @@ class PodRestarts:
     async def replace(self, instance: Obj, *, grace_s: int | None, user: str = "") -> None:
         """Restarts the Instance of a pod that a client deletes.
 
-        A Job's finished pod only disappears, and that of a task counts as a failed try. Raises Conflict on a cordoned node,
-        because `kubectl drain` deletes pods too, and would wait for them to leave the node. Also raises as :meth:`begin` does.
+        A Job's finished pod only disappears, and that of a task counts as a failed try. A pod without a node only gets a new
+        identity. Raises Conflict on a cordoned node, because `kubectl drain` deletes pods too, and would wait for them to leave
+        the node. Also raises as :meth:`begin` does.
         """
         workload = self._store.find("Workload", instance["metadata"]["namespace"], instance["spec"]["workload"])
         if is_task(instance) or (has_ended(instance) and workload is not None and is_to_end(workload["spec"])):
             self._annotate(instance, lambda _: {DELETED: rfc3339(self._clock.now_s())})
             return
-        node = (instance.get("status") or {}).get("node", "")
+        status = instance.get("status") or {}
+        if status.get("phase", "Pending") == "Pending" and "peer" not in status and not is_of_once(instance):
+            self._renew_identity(instance)
+            return
+        node = status.get("node", "")
         if (self._store.find("Node", "", node) or {"spec": {}})["spec"].get("unschedulable"):
             raise Conflict(f"{node} is cordoned: the pod would restart on that node", hint="`veil node drain` moves what it runs")
         await self.begin(instance, grace_s=grace_s, user=user)
@@ -77,6 +82,9 @@ class PodRestarts:
             log.warning("cannot find out whether %s has ended: %s", instance["metadata"]["name"], error.message)
             self._annotate(instance, lambda annotations: {ENDING_SINCE: None})
             return
+        self._renew_identity(instance)
+
+    def _renew_identity(self, instance: Obj) -> None:
         now = datetime.fromtimestamp(self._clock.now_s(), UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
         self._annotate(instance, lambda annotations: ended(annotations, now))
 

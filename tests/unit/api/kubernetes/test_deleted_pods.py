@@ -65,6 +65,15 @@ async def test_a_deleted_pod_is_another_one_when_the_old_one_has_ended(served: F
     assert (await client.get(INSTANCES, "hello-1-0", "default"))["metadata"]["uid"] == replica["metadata"]["uid"]
 
 
+async def test_a_deleted_pod_without_a_node_is_another_one_at_once(served: FakeNode, client: ApiClient) -> None:
+    served.store.put(an_instance(phase="Pending"))
+    before = await pod(client)
+    await client.delete(PODS, "hello-1-0", "default")
+    after = await pod(client)
+    assert served.execs.restarted == []
+    assert await watched(client, before["resourceVersion"], 2) == [("DELETED", before["uid"]), ("ADDED", after["uid"])]
+
+
 async def test_a_replica_that_its_users_restart_is_another_pod_too(served: FakeNode, client: ApiClient) -> None:
     before = await pod(client)
     await client.send(subresource(INSTANCES, "hello-1-0", "restart", "default"))
