@@ -52,8 +52,9 @@ def with_and_without_pool(request: pytest.FixtureRequest, cluster: Cluster, desk
         (file := desk.home / "slots.yaml").write_text(pool.replace("/srv/pipelines", str(cluster.directory.with_name("shared"))))
         cluster.veil("apply", "-f", str(file), "-n", desk.namespace)
     yield
-    anchored = _workloads_on_chain(cluster, desk.namespace)
-    assert len(anchored) == 1 if is_pooled else len(anchored) > 1, "the chain has either the pool alone, or each task"
+    lasting = desk.run("kubectl", "get", "taskpools,deployments", "-o", "name").split()
+    tasks_on_chain = len(_workloads_on_chain(cluster, desk.namespace)) - len(lasting)
+    assert tasks_on_chain == 0 if is_pooled else tasks_on_chain > 0, (tasks_on_chain, lasting)
 
 
 def _workloads_on_chain(cluster: Cluster, namespace: str) -> set[bytes]:
