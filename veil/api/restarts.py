@@ -14,6 +14,7 @@ from veil.concurrency.task_set import TaskSet
 from veil.errors import Conflict, VeilError
 from veil.manifest.ending import is_to_end
 from veil.manifest.kubernetes.task_pools import is_task
+from veil.rollout.instance import observed_of
 from veil.rollout.pod_identity import DELETED, ENDING_SINCE, changed, ended, is_of_once
 from veil.runtime.ports import ExecSession
 from veil.store.objects import ObjectStore
@@ -43,7 +44,8 @@ class PodRestarts:
             self._annotate(instance, lambda _: {DELETED: rfc3339(self._clock.now_s())})
             return
         status = instance.get("status") or {}
-        if status.get("phase", "Pending") == "Pending" and "peer" not in status and not is_of_once(instance):
+        waits_for_node = observed_of(instance).is_heard and status["phase"] == "Pending" and "peer" not in status
+        if waits_for_node and not is_of_once(instance):
             self._renew_identity(instance)
             return
         node = status.get("node", "")

@@ -74,6 +74,13 @@ async def test_a_deleted_pod_without_a_node_is_another_one_at_once(served: FakeN
     assert await watched(client, before["resourceVersion"], 2) == [("DELETED", before["uid"]), ("ADDED", after["uid"])]
 
 
+async def test_a_pod_that_may_run_unheard_is_not_replaced_without_its_node(served: FakeNode, client: ApiClient) -> None:
+    served.store.put(an_instance(phase="Pending", reason="Listening"))
+    before = await pod(client)
+    await client.delete(PODS, "hello-1-0", "default")
+    assert (len(served.execs.restarted), (await pod(client))["uid"]) == (1, before["uid"])
+
+
 async def test_a_replica_that_its_users_restart_is_another_pod_too(served: FakeNode, client: ApiClient) -> None:
     before = await pod(client)
     await client.send(subresource(INSTANCES, "hello-1-0", "restart", "default"))
