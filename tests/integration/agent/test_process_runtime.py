@@ -55,8 +55,15 @@ class Machine:
             self.journal.close()
         await self.runtime.close()
 
-    async def running(self) -> dict[str, int]:
-        return {view.id: view.pid for view in await self.runtime.list() if view.state is ContainerState.RUNNING}
+    async def pids(self) -> dict[str, int]:
+        """Returns the pid of each container's command. It waits for those that start: until then they show their shim's."""
+
+        async def of_commands() -> dict[str, int]:
+            pids = {view.id: view.pid for view in await self.runtime.list()}
+            return {} if any("veil-shim" in psutil.Process(pid).cmdline() for pid in pids.values()) else pids
+
+        found: dict[str, int] = await until(of_commands)
+        return found
 
     async def started(self) -> dict[str, float]:
         """When each run began: another time is another run (a pid can be the shim's for a moment)."""
@@ -87,7 +94,7 @@ async def test_the_runtimes_event_alone_restarts_a_killed_container(machine: Mac
     agent = await machine.start()
     agent.set_desired({wanted.key: wanted for wanted in (agent_process.desired(number, FOREVER) for number in range(3))})
     await machine.until(runs(3), ENOUGH_S)
-    for id, pid in (await machine.running()).items():
+    for id, pid in (await machine.pids()).items():
         os.kill(pid, signal.SIGKILL)
         await machine.until(lambda views, id=id, pid=pid: back(views, id, pid), ENOUGH_S)
     await until(lambda: [status.restarts for status in agent.statuses().values()] == [1, 1, 1])
@@ -106,7 +113,7 @@ async def test_a_killed_agent_finds_its_containers_again(machine: Machine) -> No
         await former.wait()
     before = await machine.started()
     assert len(before) == 4
-    victim, pid = min((await machine.running()).items())
+    victim, pid = min((await machine.pids()).items())
     os.kill(pid, signal.SIGKILL)
     await machine.until(lambda views: any(view.id == victim and view.state is ContainerState.EXITED for view in views))
 
@@ -131,7 +138,7 @@ async def test_removal_and_logs(machine: Machine) -> None:
         while pieces != b"out\nerr\n":
             pieces = b"".join([piece async for piece in agent.sessions.logs(one.key, LogOptions())])
             await asyncio.sleep(0.01)
-    (pid,) = (await machine.running()).values()
+    (pid,) = (await machine.pids()).values()
     agent.set_desired({})
     await machine.until(lambda views: not views)
     assert not psutil.pid_exists(pid)
