@@ -20,7 +20,7 @@ from veil.pods.marks import PodRole
 from veil.pods.namespace import NamespaceObjects
 from veil.pods.network.kept import KeptObjects
 from veil.pods.network.pod_network import GatewayNetwork, asked_network, pod_network
-from veil.pods.network.policies import OutsideRules, instance_policy, outward
+from veil.pods.network.policies import OutsideRules, egress_rules, instance_policy
 from veil.pods.network.routing import (
     NO_ROOM,
     ServiceShares,
@@ -229,10 +229,10 @@ class PodNetworks:
         self._overruled.pop(member.key.text, None)
         leaving = self._gateway.policies(member.namespace).leaving(member.workload) if member.network is not None else ()
         try:
-            outwards = outward(self._outside, own=member.own, leaving=leaving)
+            to_outside = egress_rules(self._outside, own=member.own, leaving=leaving)
         except LimitExceeded as error:
-            outwards, self._overruled[member.key.text] = [], error.message
-        await self._policies.put(instance_policy(member.key, block_of(dns) if member.network is not None else None, outwards))
+            to_outside, self._overruled[member.key.text] = [], error.message
+        await self._policies.put(instance_policy(member.key, block_of(dns) if member.network is not None else None, to_outside))
 
     async def _put_dns(self, namespace: str) -> GatewayRoute:
         state = self._gateway.gateway

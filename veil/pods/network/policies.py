@@ -1,8 +1,8 @@
 """Writes what an Instance may reach as a NetworkPolicy of Kubernetes. Pure.
 
-It allows what the firewall of a machine allows (:mod:`veil.agent.network.firewall`), except for other Instances: all connections
-between Instances go through the gateway, which asks Veil's own NetworkPolicies. Those about addresses outside are applied here.
-Kubernetes' policies only add to each other, so the pod gets one, with the intersection.
+An Instance reaches an address outside the cluster if both the node's operator and its own NetworkPolicies in Veil allow it, as
+under the firewall of a machine (:mod:`veil.agent.network.firewall`). Kubernetes' policies only add to each other, so the pod gets
+a single one, with the intersection. Other Instances are not in it: connections to them go through the gateway, which decides.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -35,7 +35,7 @@ class PortSpan(NamedTuple):
     last: int
 
 
-class _Reach(NamedTuple):
+class _Target(NamedTuple):
     """Stands for the addresses of ``network`` except those of ``without``, at ``ports``. None means every port and protocol."""
 
     network: IPv4Network
@@ -45,7 +45,7 @@ class _Reach(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OutsideRules:
-    """Holds what the node's operator says about addresses outside."""
+    """Holds which addresses outside the cluster the node's operator has closed or opened."""
 
     closed: tuple[IPv4Network, ...] = ()
     """Public networks that no Instance reaches."""
@@ -57,25 +57,26 @@ class OutsideRules:
         return tuple(collapse_addresses([*CLOSED, *self.closed]))
 
 
-def outward(outside: OutsideRules, *, own: bool, leaving: Rules) -> list[Obj]:
-    """Returns the egress rules for addresses outside. ``leaving`` is what Veil's NetworkPolicies allow the workload.
+def egress_rules(outside: OutsideRules, *, own: bool, leaving: Rules) -> list[Obj]:
+    """Returns Kubernetes' rules for the addresses outside the cluster that an Instance may reach.
 
-    Raises LimitExceeded.
+    ``own`` is true in a namespace of the node's operator. ``leaving`` has the egress rules of the workload's NetworkPolicies in
+    Veil, and is None if none limits it. Raises LimitExceeded.
     """
-    permitted = [_Reach(EVERYWHERE, outside.all_closed), *(map(_allowed, outside.allowed) if own else ())]
-    wanted = [_Reach(EVERYWHERE)] if leaving is None else (reach for rule in leaving for reach in _reaches_of(rule))
-    reaches: dict[_Reach, None] = {}
+    permitted = [_Target(EVERYWHERE, outside.all_closed), *(map(_target_of, outside.allowed) if own else ())]
+    wanted = [_Target(EVERYWHERE)] if leaving is None else (target for rule in leaving for target in _targets_of(rule))
+    targets: dict[_Target, None] = {}
     entries = 0
-    for number, wanted_reach in enumerate(islice(wanted, ENTRIES_MAX + 1), 1):
-        for common in filter(None, (_intersection(wanted_reach, other) for other in permitted)):
-            entries += 0 if common in reaches else 1 + len(common.without) + len(common.ports or ())
-            reaches[common] = None
+    for number, target in enumerate(islice(wanted, ENTRIES_MAX + 1), 1):
+        for common in filter(None, (_intersection(target, other) for other in permitted)):
+            entries += 0 if common in targets else 1 + len(common.without) + len(common.ports or ())
+            targets[common] = None
         if max(number, entries) > ENTRIES_MAX:
             raise LimitExceeded(f"its NetworkPolicies name more than {ENTRIES_MAX} networks and ports: it reaches none of them")
-    return [_rule(reach) for reach in reaches]
+    return [_egress_rule(target) for target in targets]
 
 
-def instance_policy(key: ReplicaKey, block: int | None, outwards: Sequence[Obj]) -> Obj:
+def instance_policy(key: ReplicaKey, block: int | None, to_outside: Sequence[Obj]) -> Obj:
     """Returns an Instance's policy. ``block`` is its namespace's first port at the gateway; None for one without a network."""
     spans = [PortSpan("TCP", OPEN_PORT, OPEN_PORT)]
     if block is not None:
@@ -83,7 +84,7 @@ def instance_policy(key: ReplicaKey, block: int | None, outwards: Sequence[Obj])
     return network_policy(
         {"name": key.text, "labels": instance_labels(key), "annotations": instance_annotations(key)},
         ingress=[{"from": [NODE_POD]}] if block is not None else [],
-        egress=[{"to": [NODE_POD], "ports": ports_of(spans)}, *outwards],
+        egress=[{"to": [NODE_POD], "ports": ports_of(spans)}, *to_outside],
     )
 
 
@@ -101,44 +102,45 @@ def ports_of(spans: Iterable[PortSpan]) -> list[Obj]:
     ]
 
 
-def _allowed(to: Destination) -> _Reach:
-    if to.ports is None:
-        return _Reach(to.network)
-    protocols = [protocol for protocol in _PROTOCOLS if to.protocol in ("", protocol.lower())]
-    return _Reach(to.network, (), tuple(PortSpan(protocol, to.ports[0], to.ports[-1]) for protocol in protocols))
+def _target_of(destination: Destination) -> _Target:
+    if destination.ports is None:
+        return _Target(destination.network)
+    protocols = [protocol for protocol in _PROTOCOLS if destination.protocol in ("", protocol.lower())]
+    ports = tuple(PortSpan(protocol, destination.ports[0], destination.ports[-1]) for protocol in protocols)
+    return _Target(destination.network, (), ports)
 
 
-def _reaches_of(rule: PolicyRule) -> Iterator[_Reach]:
+def _targets_of(rule: PolicyRule) -> Iterator[_Target]:
     ports = tuple(PortSpan(span.protocol, span.first, span.last) for span in rule.ports) or None
     if rule.anybody:
-        yield _Reach(EVERYWHERE, (), ports)
+        yield _Target(EVERYWHERE, (), ports)
     else:
-        yield from (_Reach(block.network, block.without, ports) for block in rule.networks)
+        yield from (_Target(block.network, block.without, ports) for block in rule.networks)
 
 
-def _intersection(first: _Reach, second: _Reach) -> _Reach | None:
+def _intersection(first: _Target, second: _Target) -> _Target | None:
     """Returns the intersection; None if it is empty. Two networks are either disjoint, or one contains the other."""
     if not first.network.overlaps(second.network):
         return None
     network = max(first.network, second.network, key=lambda network: network.prefixlen)
     without = tuple(collapse_addresses(part for part in (*first.without, *second.without) if part.overlaps(network)))
     ports = _common_ports(first.ports, second.ports)
-    return None if ports == () or any(map(network.subnet_of, without)) else _Reach(network, without, ports)
+    return None if ports == () or any(map(network.subnet_of, without)) else _Target(network, without, ports)
 
 
 def _common_ports(first: tuple[PortSpan, ...] | None, second: tuple[PortSpan, ...] | None) -> tuple[PortSpan, ...] | None:
     if first is None and second is None:
         return None
-    every = tuple(PortSpan(protocol, 1, 65535) for protocol in _PROTOCOLS)
+    all_ports = tuple(PortSpan(protocol, 1, 65535) for protocol in _PROTOCOLS)
     spans = (
-        PortSpan(mine.protocol, max(mine.first, theirs.first), min(mine.last, theirs.last))
-        for mine in first or every
-        for theirs in second or every
-        if mine.protocol == theirs.protocol
+        PortSpan(one.protocol, max(one.first, other.first), min(one.last, other.last))
+        for one in first or all_ports
+        for other in second or all_ports
+        if one.protocol == other.protocol
     )
     return tuple(span for span in spans if span.first <= span.last)
 
 
-def _rule(reach: _Reach) -> Obj:
-    block = {"cidr": str(reach.network)} | ({"except": [*map(str, reach.without)]} if reach.without else {})
-    return {"to": [{"ipBlock": block}]} | ({"ports": ports_of(reach.ports)} if reach.ports is not None else {})
+def _egress_rule(target: _Target) -> Obj:
+    block = {"cidr": str(target.network)} | ({"except": [*map(str, target.without)]} if target.without else {})
+    return {"to": [{"ipBlock": block}]} | ({"ports": ports_of(target.ports)} if target.ports is not None else {})

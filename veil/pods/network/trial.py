@@ -20,7 +20,7 @@ from veil.pods.marks import ROLE, PodRole
 from veil.pods.namespace import NamespaceObjects
 from veil.pods.network import knock
 from veil.pods.network.pod_network import KNOCK_LIMITS_LEAST, knocking
-from veil.pods.network.policies import OutsideRules, PortSpan, network_policy, outward, ports_of
+from veil.pods.network.policies import OutsideRules, PortSpan, egress_rules, network_policy, ports_of
 from veil.settings.groups import KubernetesSettings
 from veil.types import Obj, Random
 
@@ -229,7 +229,7 @@ def trial_policies(listener: str, free: str, confined: str, outside: OutsideRule
     return [
         network_policy(_metadata(listener), ingress=[{"from": pod(free)}, entering], egress=[]),
         network_policy(_metadata(free), ingress=[], egress=[{"to": pod(listener)}]),
-        network_policy(_metadata(confined), ingress=[], egress=[leaving, *outward(outside, own=False, leaving=None)]),
+        network_policy(_metadata(confined), ingress=[], egress=[leaving, *egress_rules(outside, own=False, leaving=None)]),
     ]
 
 

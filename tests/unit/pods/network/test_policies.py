@@ -11,7 +11,7 @@ import yaml
 from tests.unit.pods.network.doubles import instance
 from veil.errors import LimitExceeded
 from veil.pods.marks import instance_labels
-from veil.pods.network.policies import ENTRIES_MAX, NODE_POD, OutsideRules, instance_policy, outward
+from veil.pods.network.policies import ENTRIES_MAX, NODE_POD, OutsideRules, egress_rules, instance_policy
 from veil.services.policies import passes
 from veil.services.routes import BLOCK_PORTS, BLOCKS, CLOSED_PORT, OPEN_PORT
 from veil.settings.values import destinations, networks
@@ -47,14 +47,14 @@ def rule(*nets: OutsideNetwork, anybody: bool = False, ports: tuple[PortRange, .
 
 @pytest.mark.parametrize("address", ["10.0.0.5", "10.96.0.1", "169.254.169.254", "168.63.129.16", "100.64.0.1", "203.0.113.1"])
 def test_a_stranger_reaches_the_internet_alone(address: str) -> None:
-    rules = outward(OUTSIDE, own=False, leaving=None)
+    rules = egress_rules(OUTSIDE, own=False, leaving=None)
     assert reaches(rules, "203.0.113.200")
     assert not reaches(rules, address, "TCP", 5432)
-    assert not reaches(outward(OUTSIDE, own=False, leaving=(rule(anybody=True),)), address, "TCP", 5432)
+    assert not reaches(egress_rules(OUTSIDE, own=False, leaving=(rule(anybody=True),)), address, "TCP", 5432)
 
 
 def test_the_operators_own_reach_what_it_allows() -> None:
-    rules = outward(OUTSIDE, own=True, leaving=None)
+    rules = egress_rules(OUTSIDE, own=True, leaving=None)
     assert all(reaches(rules, *one) for one in (("10.0.0.5", "TCP", 5432), ("10.0.1.9", "SCTP", 1), ("10.0.2.1", "UDP", 60)))
     assert not any(
         reaches(rules, *one) for one in (("10.0.0.5", "UDP", 5432), ("10.0.0.6", "TCP", 5432), ("10.0.2.1", "TCP", 61))
@@ -76,7 +76,7 @@ def test_veils_policies_narrow_as_on_a_machine(seed: int) -> None:
         return rule(*blocks, anybody=chance.random() < 0.1, ports=tuple(chance.sample(spans, chance.randrange(3))))
 
     leaving, own = tuple(any_rule() for _ in range(chance.randrange(4))), bool(seed % 2)
-    whole, narrow = outward(OUTSIDE, own=own, leaving=None), outward(OUTSIDE, own=own, leaving=leaving)
+    whole, narrow = egress_rules(OUTSIDE, own=own, leaving=None), egress_rules(OUTSIDE, own=own, leaving=leaving)
     addresses = ("10.0.0.5", "10.0.1.9", "10.0.2.1", "198.51.100.1", "203.0.113.1", "203.0.113.200", "203.0.113.201")
     for address, protocol, port in itertools.product(addresses, PROTOCOLS, (50, 60, 5432, 9999)):
         expected = reaches(whole, address, protocol, port) and passes(leaving, IPv4Address(address), protocol, port)
@@ -85,9 +85,9 @@ def test_veils_policies_narrow_as_on_a_machine(seed: int) -> None:
 
 def test_a_policy_has_a_bound() -> None:
     many = [OutsideNetwork(network=IPv4Network((0x08000000 + number, 32)), without=()) for number in range(ENTRIES_MAX + 1)]
-    assert len(outward(OUTSIDE, own=False, leaving=(rule(*many[1:]),))) == ENTRIES_MAX
+    assert len(egress_rules(OUTSIDE, own=False, leaving=(rule(*many[1:]),))) == ENTRIES_MAX
     with pytest.raises(LimitExceeded):
-        outward(OUTSIDE, own=False, leaving=(rule(*many),))
+        egress_rules(OUTSIDE, own=False, leaving=(rule(*many),))
 
 
 def test_an_instance_reaches_its_own_block_and_is_reached_by_the_gateway_alone() -> None:
