@@ -109,6 +109,19 @@ def _replaceable(desired: Desired, keep: list[Observed], old: list[Observed]) ->
     available = sum(instance.available for instance in keep)
     removable_max = max(0, len(keep) + len(old) - available_min - (len(keep) - available))
     idle = sorted((instance for instance in old if not instance.available), key=_highest_first)[:removable_max]
-    serving = sorted((instance for instance in old if instance.available), key=_highest_first)
+    serving = _in_order_of_replacement(desired, keep, [instance for instance in old if instance.available])
     spare = max(0, available + len(serving) - available_min)
     return [*idle, *serving[: min(spare, removable_max - len(idle))]]
+
+
+def _in_order_of_replacement(desired: Desired, new: list[Observed], old: list[Observed]) -> list[Observed]:
+    """Sorts old Instances by when they go.
+
+    Each leaves its place to the next new one. Anti-affinity forbids that on a node that has a new one already, so the old ones
+    there go last. A DaemonSet's go first where the new one is ready, so that no node is left without one.
+    """
+    if desired.every_node:
+        served = {instance.node for instance in new if instance.available}
+        return sorted(old, key=lambda instance: (instance.node not in served, _highest_first(instance)))
+    taken = {instance.node for instance in new}
+    return sorted(old, key=lambda instance: (instance.node in taken, _highest_first(instance)))

@@ -175,6 +175,27 @@ def test_old_ones_that_do_not_serve_go_before_those_that_do() -> None:
     assert step.remove == ("w-1-0",)
 
 
+def on(node: str, generation: int, replica: int, *, ready: bool = True) -> Observed:
+    return replace(seen(generation, replica, ready=ready), node=node)
+
+
+@pytest.mark.parametrize("surge_at", "abc")
+def test_only_the_extra_replica_needs_new_room_where_each_node_has_one(surge_at: str) -> None:
+    """The others take the places of old ones, so two full nodes do not stop the rollout."""
+    desired = Desired(generation=2, replicas=3)
+    instances = {one.name: one for one in (on("a", 1, 0), on("b", 1, 1), on("c", 1, 2), on(surge_at, 2, 0))}
+    while step := plan(desired, instances.values()):
+        (freed,) = [instances.pop(name).node for name in step.remove]
+        instances |= {new.name: new for new in (on(freed, *number) for number in step.create)}
+    assert sorted((one.generation, one.node) for one in instances.values()) == [(2, "a"), (2, "b"), (2, "c")]
+
+
+def test_a_daemon_sets_old_instance_goes_where_its_successor_is_ready() -> None:
+    desired = Desired(generation=2, replicas=3, every_node=True, strategy=Strategy(max_surge=2))
+    instances = [on("a", 1, 0), on("b", 1, 1), on("c", 1, 2), on("a", 2, 0), on("b", 2, 1, ready=False)]
+    assert plan(desired, instances).remove == ("w-1-0",)
+
+
 def test_a_finished_run_is_not_run_again() -> None:
     finished = seen(1, 0, ready=False, phase="Succeeded")
     assert plan(Desired(generation=1, replicas=1), [finished]) == RolloutStep()
