@@ -25,9 +25,13 @@ class OnGeth(Deployed):
         await self.chain.pass_s(seconds)
 
     async def reorg(self, depth: int) -> None:
-        """geth drops the blocks, and the clock brings as many new ones."""
+        """geth drops the blocks, and the clock brings as many new ones.
+
+        On a busy machine the newest blocks can all be empty and unread, so the registry's last event goes in any case.
+        """
         newest = await self.chain.newest()
-        await self.chain.ask("debug_setHead", hex(newest - depth))
+        events = await self.chain.ask("eth_getLogs", {"address": self.registry, "fromBlock": hex(self.block)})
+        await self.chain.ask("debug_setHead", hex(min(newest - depth, int(events[-1]["blockNumber"], 16) - 1)))
         await self.chain.until_block(newest)
 
 
