@@ -142,7 +142,7 @@ class Writes:
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self._known = len(cluster.logs())
-        self._names = {cluster.workload_id(name).hex(): name for name in ("changed", "kept", *OLD, *NEW)}
+        self._names = {cluster.workload_id(name, NAMESPACE).hex(): name for name in ("changed", "kept", *OLD, *NEW)}
 
     def of(self, event: str) -> Counter[str]:
         """Since this was made: how often each workload was in an event."""

@@ -106,9 +106,9 @@ class Cluster:
         """The account that owns the user's namespace."""
         return str(self.get("namespace", self.namespace or "default")["status"]["owner"])
 
-    def workload_id(self, name: str) -> ObjectId:
+    def workload_id(self, name: str, namespace: str = NAMESPACE) -> ObjectId:
         """Returns the id that a workload of the tenant has on the chain, or would have."""
-        return id_on_chain(Path(next(iter(self.members.values()))["directory"]), "Workload", NAMESPACE, name)
+        return id_on_chain(Path(next(iter(self.members.values()))["directory"]), "Workload", namespace, name)
 
     def explained(self) -> str:
         """For the reader of a failed test: what there is, why it runs or not, and the last that each node logged."""
