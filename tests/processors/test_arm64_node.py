@@ -1,6 +1,7 @@
 """An emulated arm64 machine joins a cluster of x86-64 nodes, takes a seat in its committee, and wins a replica.
 
-Its replica is a plain process: under this emulation, runc cannot start programs for arm64.
+Its replica is a plain process: under this emulation, runc cannot start programs for arm64. The machine has to be idle:
+an emulated evaluation that shares its core takes longer than a round waits.
 """
 
 import json
