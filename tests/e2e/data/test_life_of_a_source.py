@@ -23,7 +23,7 @@ HOOKS = {
     "before": {"helm.sh/hook": "pre-delete"},
     "after": {"argocd.argoproj.io/hook": "PostDelete"},
 }
-CLAIM = """{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: diary},
+CLAIM = """{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: hook-runs},
   spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 16Mi}}}}"""
 
 
@@ -38,7 +38,7 @@ def manifest(name: str, script: str, hook: dict[str, str] | None = None) -> str:
         "resources": {"requests": {"cpu": "50m", "memory": "32Mi"}},
     }
     volumes = [
-        {"name": "diary", "persistentVolumeClaim": {"claimName": "diary"}},
+        {"name": "diary", "persistentVolumeClaim": {"claimName": "hook-runs"}},
         {"name": "word", "secret": {"secretName": "word", "optional": True}},
     ]
     pod = {"containers": [container], "volumes": volumes, "terminationGracePeriodSeconds": 1}
