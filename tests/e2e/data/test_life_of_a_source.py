@@ -1,5 +1,6 @@
 """Hooks of a failure and of a deletion run once, as containers, and the password that they use reaches no lasting file."""
 
+import hashlib
 import json
 import os
 import secrets
@@ -90,8 +91,10 @@ def test_hooks_run_at_their_events_and_no_file_has_the_password(cluster: Cluster
     try:
         eventually(lambda: printed("reader", "echo here"), what="the reader runs", **slowly)
         cluster.veil("apply", "-f", str(tmp_path / "source.json"))
-        script = "echo $WORD; cat /word/WORD; echo; grep -ao $WORD /proc/1/cmdline"
-        eventually(lambda: printed("server", script) == [password] * 3, what="the server has its password", **slowly)
+        # Only a digest is printed: the cluster's capture records what a command sends back.
+        script = "{ echo $WORD; cat /word/WORD; echo; grep -ao $WORD /proc/1/cmdline; } | sha256sum"
+        digest = hashlib.sha256(f"{password}\n".encode() * 3).hexdigest()
+        eventually(lambda: digest in printed("server", script), what="the server has its password", **slowly)
         assert not workloads() & HOOKS.keys()
 
         work.text("migrate.json", manifest("migrate", "exit 1", {"argocd.argoproj.io/hook": "PreSync"}))
