@@ -73,9 +73,14 @@ async def test_a_request_also_needs_the_right_in_the_registry(whole: Whole, api:
     assert await api.can("ada", **shell)
     whole.world.homes(whole.peers["home node"].peer)
     assert not await api.can("ada", **shell)
-    assert await api.code("GET", PODS.path("default", "hello-1-2", "log"), user="ada") == 200, "the namespace has a guest here"
-    whole.world.store.delete(GUEST, "default", "hello-1-0")
-    assert await api.code("GET", PODS.path("default", "hello-1-2", "log"), user="ada") == 403
+    log = PODS.path("default", "hello-1-2", "log")
+    assert await api.code("GET", log, user="ada") == 404, "the namespace has a guest here, but it is another replica"
+    here = whole.world.store.get("Instance", "default", "hello-1-2")
+    whole.world.store.put(here | {"kind": GUEST, "pod": {"containers": [{"name": "main"}]}})
+    assert await api.code("GET", log, user="ada") == 200
+    for name in ("hello-1-0", "hello-1-2"):
+        whole.world.store.delete(GUEST, "default", name)
+    assert await api.code("GET", log, user="ada") == 403
 
 
 async def test_no_other_organisation_reads_a_binding(whole: Whole, api: Asker, tmp_path: Path) -> None:
