@@ -46,7 +46,7 @@ NOT_THE_AUTHORS = {
 _NO_READERS = {"fates", "compose", "validation", "kubernetes", "cli", "console"}
 
 _WITH_A_WAY_OUT = re.compile(
-    r"not supported: .{15}|supported are|must be (\"|1:)|cannot be|remove it|write veil|needs restartP|use a Deployment"
+    r"not supported: .{15}|supported are|must be (\"|1:)|cannot be|remove it|write veil|needs restartP|: use an |use a Deployment"
 )
 
 
