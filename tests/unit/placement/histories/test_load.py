@@ -83,17 +83,17 @@ class FirstInFirstOut:
     def __init__(self):
         self.waiting = []
 
-    def take(self, due, *, whatever=False):
-        self.waiting.append(due.evaluate)
+    def add(self, queued, *, force=False):
+        self.waiting.append(queued.evaluate)
         return True
 
     def begin(self):
         return self.waiting.pop(0) if self.waiting else None
 
-    def late(self):
+    def drop_late(self):
         return []
 
-    def ended(self, round):
+    def note_end(self, round):
         pass
 
     def drop(self, round):
