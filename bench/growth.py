@@ -88,6 +88,8 @@ async def home_load(nodes: int, replicas: int, *, periods: int, meter: Meter = t
             cluster.report(bound)
         await asyncio.sleep(SETTLE_S)
         await cluster.play(asking=False)
+        while cluster.parts.traffic.service_directory.is_listening:  # a home node that has just started gives no names
+            await cluster.play(asking=False)
         await cluster.play()
         assert cluster.parts.state.store.count("Instance") == replicas, "the node does not show all replicas"
         assert cluster.answered_bytes > replicas * 32 * min(nodes - 1, replicas), "the node does not name all replicas"

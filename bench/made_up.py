@@ -254,8 +254,8 @@ class MadeUpCluster:
             if other.renewals and asking:
                 other.question = other.question or self._sealed(peer, SERVICES, encode(ServicesQuestion(namespace=SPACE)))
                 answer = await self._deliver(peer, SERVICES, other.question)
-                self.answered_bytes += len(answer)
                 if (sent := decode(answer, ServicesPatch).patch) is not None:
+                    self.answered_bytes += len(answer)
                     other.question = self._sealed(peer, SERVICES, encode(ServicesQuestion(namespace=SPACE, known=sent.digest)))
             self.switch("")
 
