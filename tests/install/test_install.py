@@ -79,7 +79,7 @@ def test_a_release_by_its_commit(tmp_path: Path) -> None:
 
 
 def test_all_of_a_node_works_without_concrete(wheel: Path, tmp_path: Path) -> None:
-    """Its unit tests, on the newest Python."""
+    """Its unit tests that `make test` runs, on the newest Python."""
     environment = Environment(interpreter(PYTHONS[-1]), tmp_path / "tested")
     environment.run("pip", "install", wheel, *TOOLS)
     tests = [
@@ -87,5 +87,5 @@ def test_all_of_a_node_works_without_concrete(wheel: Path, tmp_path: Path) -> No
     ]
     ignored = [f"--ignore=tests/unit/{path}" for path in NEED_THE_EVALUATOR]
     with tempfile.TemporaryDirectory() as short:  # pytest's own choice would leave no room for the paths of sockets
-        options = ("-q", "--disable-warnings", f"--basetemp={short}", *ignored)
+        options = ("-q", "-m", "not long", "--disable-warnings", f"--basetemp={short}", *ignored)
         print(environment.run("python", "-m", "pytest", *options, *tests, cwd=ROOT)[-300:])
