@@ -124,7 +124,7 @@ test-upgrade: setup ## a cluster of each released version, opened and gone on wi
 test-side-by-side: setup ## nodes of the last release beside present ones, in each order of updates (ten minutes; RELEASE= an earlier one)
 	@VEIL_TEST_SIDE_BY_SIDE=yes $(PYTEST) tests/upgrade/test_side_by_side.py
 
-test-machine: setup package ## Veil under systemd in a Debian guest (half an hour when emulated, on an idle machine; DEBIAN=12 or 13; root)
+test-machine: setup package ## Veil under systemd in a Debian guest (over an hour when emulated, on an idle machine; DEBIAN=12 or 13; root)
 	@SUDO="$(SUDO)" packaging/install-debian tests/machine/tools.txt
 	@$(BIN)/python -m tests.machine.disk
 	@unshare --net $(PYTEST) -s tests/machine
