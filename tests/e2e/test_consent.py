@@ -10,6 +10,8 @@ import pytest
 
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, new_cluster
 from tests.e2e.cluster.rotation import as_admin, committee_of_all, condition, epochs, hold, key, own_status
+from tests.e2e.manual.sessions import Session
+from tests.unit.docs.pages import DOCS
 from tests.waiting import eventually
 from veil.node.free_room.secret_reserve import FILE, SecretReserve
 from veil.types import Figures
@@ -18,17 +20,16 @@ pytestmark = [pytest.mark.e2e, pytest.mark.plain, pytest.mark.timeout(600)]
 
 
 ALL_MEMORY = SecretReserve(10, Figures(cpu_milli=0, memory_bytes=1 << 50, disk_bytes=0, gpu_count=0))
-"""Two nodes find this reserve in their directories, and the third draws its own."""
+"""Two nodes find this reserve in their directories, and the third draws its own by the guide."""
 
 
 @pytest.fixture(scope="module")
 def wary() -> Iterator[Cluster]:
-    """A cluster whose nodes have an epoch, and no record of consents: as after their update. Each keeps a secret reserve."""
+    """A cluster whose nodes have an epoch, and no record of consents: as after their update."""
     with new_cluster() as running:
         running.dev("stop")
         for settings in running.directory.glob("nodes/*/node.env"):
-            consenting = settings.read_text().replace("VEIL_KEY_EPOCHS=any", "VEIL_KEY_EPOCHS=consented")
-            settings.write_text(consenting + "\nVEIL_SECRET_RESERVE_PERCENT=10\n")
+            settings.write_text(settings.read_text().replace("VEIL_KEY_EPOCHS=any", "VEIL_KEY_EPOCHS=consented"))
             shutil.rmtree(settings.with_name("consents"))
         for name in ("node-1", "node-2"):
             Path(running.members[name]["directory"], FILE).write_bytes(msgspec.json.encode(ALL_MEMORY))
@@ -36,13 +37,19 @@ def wary() -> Iterator[Cluster]:
         yield running
 
 
-def test_a_secret_reserve_is_open_to_its_own_organisation_alone(wary: Cluster, manifest: Callable[..., Path]) -> None:
+def test_a_secret_reserve_is_open_to_its_own_organisation_alone(
+    wary: Cluster, manifest: Callable[..., Path], tmp_path: Path
+) -> None:
     def fates() -> set[str]:
         return {one["status"].get("node") or one["status"].get("reason") for one in wary.get("instances")}
 
+    session, third = Session(wary, tmp_path), wary.members["node-3"]["directory"]
+    session.run(f"VEIL_DIR={third} KUBECONFIG={third}/api/kubeconfig VEIL_KUBECONFIG={third}/api/kubeconfig")
+    restart = {"systemctl restart veil-node": "veil dev stop node-3 && veil dev start node-3"}
+    session.follow((DOCS / "how-to/keep-a-secret-reserve.md").read_text(), restart)
     wary.veil("apply", "-f", str(manifest("each", replicas=3, extra="  placement: {antiAffinity: true}")))  # owned by node-1
     eventually(lambda: fates() == {"node-1", "NoNodeFits", "node-3"}, timeout_s=120, what="node-2 alone offers no room")
-    assert json.loads(Path(wary.members["node-3"]["directory"], FILE).read_text())["amounts"]["memory_bytes"] > 0
+    assert json.loads(Path(third, FILE).read_text())["amounts"]["memory_bytes"] > 0
     wary.veil("delete", "workload", "each")
     eventually(lambda: not wary.get("workloads") and not fates(), timeout_s=60, what="the workload is gone")
 

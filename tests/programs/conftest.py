@@ -1,6 +1,6 @@
 """One cluster for all programs, and a namespace for each test."""
 
-import re
+import subprocess
 import tempfile
 from collections.abc import Iterator
 from itertools import count
@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.cluster.dev_cluster import ROOT, Cluster
+from tests.organisations.pages import blocks
 from tests.programs.desk import Desk
 from veil.chain.events.logs import topic_of
 from veil.wire.objects import KINDS, namespace_id
@@ -26,9 +27,9 @@ def cluster() -> Iterator[Cluster]:
         try:
             made.veil("dev", "up", *where)
             made.veil("dev", "stop", *where)
-            for settings in made.directory.glob("nodes/*/node.env"):
-                whole = re.sub(r"VEIL_CAPACITY_SHARE=.*\n", "", settings.read_text())  # engines ask for a core for each task
-                settings.write_text(f"{whole}\nVEIL_HOST_PATHS={shared}\n")
+            edit = blocks("how-to/run-a-pipeline.md")[0].lines_with("node.env").text
+            edit = edit.replace("/srv/pipelines", str(shared)).replace("~/.veil/dev", str(made.directory))
+            subprocess.run(["bash", "-c", edit], check=True)
             made.veil("dev", "start", *where)
             yield made
         finally:

@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import re
 import shutil
 import signal
 import time
@@ -9,6 +10,7 @@ from functools import partial
 
 from tests.organisations.founders import PAGE as FOUNDING
 from tests.organisations.organisations import UPKEEP
+from tests.organisations.pages import blocks
 from tests.year.sites import Site
 from tests.year.year import Chapter, Year
 from veil.founding.invitation import parse_line
@@ -213,16 +215,28 @@ async def founder_lost(year: Year) -> None:
 
 
 async def update(year: Year) -> None:
-    """One machine after the other gets this release, and no container restarts. Then the members vote."""
+    """One machine after the other gets this release, and no container restarts. Then the members vote, as the page says."""
     before = [site.containers() for site in year.sites]
     for site in year.sites:
         site.is_serving = False
         site.install(year.programs)
         await site.run("veil evaluator install; systemctl restart veil-node; veil chain install; systemctl restart veil-chain")
         await year.recover()
-    for site in year.sites[:2]:
-        year.say(await site.run("veil policy set --least-version 0.9.0 --channel standby"))
+    first, second, _ = year.sites
+    for vote in (_of_the_upgrade_page("--least-version"), "veil policy set --channel standby"):
+        for site in (first, second):
+            year.say(await site.run(vote))
+    (code,) = re.findall(r"implementation: +(0x\w+)", await first.run(_of_the_upgrade_page("--only-code")))
+    for site in (first, second):
+        site.operator.knows(CODE=code)
+        year.say(await site.run(_of_the_upgrade_page("--code")))
+    assert code in await first.run("veil registry changes")
     assert [site.containers() for site in year.sites] == before
+
+
+def _of_the_upgrade_page(option: str) -> str:
+    """Returns the page's first command with this option."""
+    return next(block for block in blocks("how-to/upgrade.md") if option in block.text).lines_with(option).text
 
 
 OF_A_NEW_CLUSTER = {

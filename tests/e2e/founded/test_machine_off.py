@@ -17,6 +17,8 @@ import pytest
 from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
 from tests.e2e.cluster.machine import processes_of
 from tests.e2e.cluster.names import HOME, KIND, SECOND, THIRD
+from tests.e2e.manual.sessions import Session
+from tests.unit.docs.pages import DOCS
 from tests.waiting import eventually
 from veil.store.names import object_of
 
@@ -65,6 +67,10 @@ def test_the_others_go_on_working_and_the_chain_gets_it_all(
     namespace = tmp_path / "namespace.yaml"
     namespace.write_text("{apiVersion: v1, kind: Namespace, metadata: {name: has-to-wait}}")
 
+    session = Session(cluster, tmp_path)
+    if KIND == "members":
+        session.follow((DOCS / "how-to/run-the-members-chain.md").read_text())
+
     off_s = time.monotonic()
     with without_third(cluster):
         eventually(lambda: "stands" in complaints(cluster), timeout_s=60, what="the doctor says that the chain stands")
@@ -76,7 +82,10 @@ def test_the_others_go_on_working_and_the_chain_gets_it_all(
         cluster.veil("delete", "workload", "deleted")
         eventually(lambda: sum(node != THIRD for node in nodes_of(cluster, "before")) == 3, timeout_s=90, what="it has moved")
         print(f"the lost replica was ready elsewhere after {time.monotonic() - off_s:.0f} s")
-        cluster.veil("scale", "workload/meanwhile", "--replicas", "2")
+        if KIND == "members":
+            session.follow((DOCS / "how-to/work-with-a-machine-off.md").read_text(), {"/web": "/meanwhile"})
+        else:
+            cluster.veil("scale", "workload/meanwhile", "--replicas", "2")
         cluster.veil("rollout", "status", "workload/meanwhile", "--timeout", PATIENCE)
         running = {HOME: cluster.containers(HOME), SECOND: cluster.containers(SECOND), THIRD: set()}
 

@@ -20,30 +20,28 @@ READ_BY = {
     "hold-a-ceremony": "tests/organisations/test_organisations.py",
     "install": "tests/package/test_lifetime.py",
     "join-with-a-kubernetes-cluster": "tests/kubernetes/stories/test_1_joining.py",
+    "keep-a-secret-reserve": "tests/e2e/test_consent.py",
     "look-after-a-node": "tests/integration/cli/test_how_to_first_steps.py",
+    "pull-from-a-private-registry": "tests/e2e/manual/test_private_registry.py",
     "run-a-node": "tests/organisations/test_organisations.py",
+    "run-a-node-as-a-service": "tests/package/test_lifetime.py",
     "run-a-node-at-the-edge": "tests/uses/test_edge.py",
+    "run-a-pipeline": "tests/programs/test_nextflow.py",
     "run-a-registry": "tests/organisations/test_organisations.py",
     "run-a-study": "tests/uses/test_hospitals.py",
+    "run-only-signed-images": "tests/e2e/data/test_signed_images.py",
+    "run-the-members-chain": "tests/e2e/founded/test_machine_off.py",
     "run-without-a-registry": "tests/e2e/test_images.py",
+    "stake-and-dispute": "tests/integration/cli/test_how_to_stake_and_dispute.py",
     "train-a-model": "tests/uses/test_training.py",
+    "upgrade": "tests/year/test_year.py",
     "use-gpus": "tests/uses/test_gpus.py",
+    "work-with-a-machine-off": "tests/e2e/founded/test_machine_off.py",
 }
 """These tests take the example from the page, as `test_guides.py` does for GUIDES."""
 
-SAME_STEPS_IN = {
-    "keep-a-secret-reserve": "tests/e2e/test_consent.py::test_a_secret_reserve_is_open_to_its_own_organisation_alone",
-    "pull-from-a-private-registry": "tests/integration/agent/test_containerd.py",
-    "run-a-node-as-a-service": "tests/machine/test_maintenance.py",
-    "run-a-pipeline": "tests/programs/test_nextflow.py",
-    "run-only-signed-images": "tests/e2e/data/test_signed_images.py",
-    "run-the-members-chain": "tests/members_chain/test_recovery.py",
-    "stake-and-dispute": "tests/integration/cli/test_registry.py::test_a_dispute_is_opened_decided_and_paid_out",
-    "upgrade": "tests/year/test_year.py::test_a_released_cluster_is_updated_and_then_outlasts_a_machine",
-    "use-the-console": "tests/e2e/test_console.py::test_a_day_in_the_console",
-    "work-with-a-machine-off": "tests/e2e/founded/test_machine_off.py",
-}
-"""These tests do not read the page, so change both together."""
+CLICKED_IN = {"use-the-console": "tests/e2e/test_console.py::test_a_day_in_the_console"}
+"""The page's steps are clicks, which the test does not read. Change both together."""
 
 LIMITS_BESIDE_THE_STEPS = {
     "found-a-cluster",
@@ -57,8 +55,8 @@ LIMITS_BESIDE_THE_STEPS = {
 
 def test_each_guide_has_one_named_test() -> None:
     typed = [Path(page).stem for page in GUIDES if page.startswith("how-to/")]
-    assert sorted([*typed, *READ_BY, *SAME_STEPS_IN]) == sorted(TEXTS)
-    assert not missing([*READ_BY.values(), *SAME_STEPS_IN.values()])
+    assert sorted([*typed, *READ_BY, *CLICKED_IN]) == sorted(TEXTS)
+    assert not missing([*READ_BY.values(), *CLICKED_IN.values()])
 
 
 @pytest.mark.parametrize("name", TEXTS)
