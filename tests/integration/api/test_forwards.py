@@ -97,7 +97,8 @@ async def test_a_port_where_nothing_listens(begin: Begin, port: int) -> None:
     with contextlib.closing(tcp_socket()) as unused:
         unused.bind(("127.0.0.1", 0))
         here, process = await begin(unused.getsockname()[1])
-        assert await say(here, b"one") == b""
+        # Nothing is sent: bytes that the forwarder has not read yet would turn its close into a reset.
+        assert await say(here, b"") == b""
     process.terminate()
     assert process.stdout is not None
     assert "nothing answers at port" in (await process.stdout.read()).decode()
