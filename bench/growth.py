@@ -12,6 +12,7 @@ grows:
 - A NetworkPolicy that selects only by ``matchExpressions``, or names a port for all pods, is compared with every Workload.
 - Every few seconds a node checks the status, demands and copies of all objects.
 - A coordinator goes through the replicas of its shards when one comes or goes.
+- At each block, the gate checks the claim of every replica that reports to the node.
 
 Each of N nodes keeps N - 1 connections. Each change of a replica makes nodes hash or decode the whole answer about names, which
 has 2 MB for 30,000 replicas. A write's figure includes the timers of the 0.45 s after its block, and no figure includes the API
