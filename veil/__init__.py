@@ -1,3 +1,3 @@
 """Veil: a confidential, decentralized container orchestrator."""
 
-__version__ = "0.9.0"
+__version__ = "0.10.0"

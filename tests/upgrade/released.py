@@ -30,6 +30,7 @@ RELEASES = {
     "0.6.0": "e4cac89986fa420ad38dfcd7f3858f059e6d4d85",
     "0.7.0": "2e556ab49a47b1d76c38ff4f7d3ced49dff99bb3",
     "0.8.0": "08a197292c410dadceb671dcfcff48c888bca9d3",
+    "0.9.0": "4e439584a9139bd5aa6d6f7c072378617de7926a",
 }
 """The commit of each: later versions open its clusters. What the first one can start a node with is below."""
 

@@ -99,7 +99,7 @@ class ClusterPolicy(ExtensibleMessage, frozen=True, tag="veil/cluster-policy.8")
         return to_checksum_address(self.channel) if self.has_channel else ""
 
 
-NEW_CLUSTER = ClusterPolicy(terms="hours", least_version=(0, 9, 0), own_nodes_first=True, sealed_by_default=True)
+NEW_CLUSTER = ClusterPolicy(terms="hours", least_version=(0, 10, 0), own_nodes_first=True, sealed_by_default=True)
 """A new registry begins with this policy."""
 
 

@@ -31,7 +31,7 @@ async def test_a_new_registry_counts_in_hours_and_an_older_one_is_changed(place:
 async def test_a_least_version_waits_for_members_unless_it_is_forced(place: Place) -> None:
     new = await place.node("policy", "get")
     before = await place.as_admin("policy", "set", "--least-version", "none")
-    assert new == {**before, "leastVersion": "0.9.0", "ownNodesFirst": True, "sealedByDefault": True}
+    assert new == {**before, "leastVersion": "0.10.0", "ownNodesFirst": True, "sealedByDefault": True}
     least = ("policy", "set", "--least-version", "0.3.0")
     await place.refused(2, "versions are unknown", *least)
     bound = await place.as_admin(*least, "--force")

@@ -15,6 +15,7 @@ from veil.errors import ConfigInvalid, Untrusted
 from veil.manifest.values.conditions import StatusCondition, conditions_of
 from veil.mesh.addresses import HOW_TO_BE_DIALLED
 from veil.types import Obj
+from veil.wire.compatibility import release_of
 from veil.wire.released import sentences
 
 
@@ -292,7 +293,8 @@ def _check_versions(members: Sequence[Obj]) -> Iterator[CheckResult]:
         if version := (node.get("status") or {}).get("version"):
             by_version.setdefault(version, []).append(node["metadata"]["name"])
     if len(by_version) > 1:
-        message = "; ".join(f"{version} on {', '.join(sorted(names))}" for version, names in sorted(by_version.items()))
+        versions = sorted(by_version, key=release_of)
+        message = "; ".join(f"{version} on {', '.join(sorted(by_version[version]))}" for version in versions)
         yield CheckResult("Versions", Level.WARN, message, "they work together; update the older ones, one after the other")
 
 
