@@ -304,6 +304,7 @@ async def made_up_cluster(directory: Path, nodes: int) -> AsyncIterator[MadeUpCl
         base.chain.cluster = CLUSTER
         base.chain.endpoints.current = Mock(side_effect=ChainUnavailable("there is none"))  # type: ignore[method-assign]
         parts = make_parts(base)
+        parts.upkeep.channel._reach_head = AsyncMock(return_value=True)
         parts.upkeep.membership._publish = AsyncMock()  # type: ignore[method-assign]
         parts.work.hosting.start = AsyncMock()  # type: ignore[method-assign]
         parts.health.readiness.log_changes = Mock()  # type: ignore[method-assign]

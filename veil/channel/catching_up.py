@@ -7,7 +7,7 @@ state. The node believes none of it unless a majority of the home nodes has sign
 import asyncio
 import logging
 import random
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Sequence
 
 from veil.chain.transactions.batching import Batcher
 from veil.channel.authority import majority
@@ -106,6 +106,23 @@ class CatchingUp:
         """
         await self._check_batcher(None)
 
+    async def fetch_all(self, namespaces: Collection[NamespaceId]) -> bool:
+        """Asks the signers of ``namespaces`` once. True if this node then has every write that was acknowledged before the call.
+
+        That is so if the signers that it did not hear are too few to certify anything.
+        """
+        signers = {self._members.seats(namespace) for namespace in namespaces}
+        others = {seat.peer for seats in signers for seat in seats} - {self._members.own}
+        heard = set() if self._journal.is_new else {self._members.own}
+
+        async def hear(peer: PeerId) -> None:
+            unread = await self._read_ahead(peer)
+            if unread is not None and unread.isdisjoint(namespaces):
+                heard.add(peer)
+
+        await asyncio.gather(*map(hear, others))
+        return all(sum(seat.peer not in heard for seat in seats) < majority(seats) for seats in signers)
+
     async def _check(self, writes: Sequence[None]) -> list[Exception | None]:
         await self._hear_majority(RETURN_AGAIN_S if self._has_given_up else RETURN_MAX_S, others_s=0.0)
         return list(writes)
@@ -154,17 +171,22 @@ class CatchingUp:
 
     async def _compare(self, peer: PeerId, *, whole: bool = False) -> bool:
         """Reads what is ahead at ``peer``. True if it answered, and with ``whole`` only if all of that was read."""
+        unread = await self._read_ahead(peer)
+        return unread is not None and not (whole and unread)
+
+    async def _read_ahead(self, peer: PeerId) -> set[NamespaceId] | None:
+        """Reads what is ahead at ``peer``. Returns the namespaces in which it still is; None if it did not answer."""
         own = HeadsAnswer(heads=self._ledgers.ends())
         try:
             reply = await self._mesh.request(peer, HEADS, encode(HeadsQuestion(known=digest(own))), deadline_s=ASK_DEADLINE_S)
             heads = decode(reply, HeadsAnswer).heads or ()
         except VeilError as error:
             log.info("%s does not say where the ledgers end: %s", peer_id_text(peer)[-8:], error.message)
-            return False
+            return None
         for head in heads:
             if self.is_ahead(head):
                 await self.read(peer, head.namespace)
-        return not whole or not any(map(self.is_ahead, heads))
+        return {head.namespace for head in heads if self.is_ahead(head)}
 
     def is_ahead(self, head: LedgerHead) -> bool:
         """True if ``head`` is later than this node's copy of that ledger."""

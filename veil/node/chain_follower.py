@@ -21,6 +21,7 @@ log = logging.getLogger(__name__)
 FOLLOW_RETRY_S = 2.0
 CATCH_UP_POLL_S = 0.1
 CATCH_UP_RETRY_S = 2.0
+REACH_HEAD_S = 5.0
 
 SILENCE_MAX_S = 60.0
 """How long the chain may go unread before the node reports that its objects may be outdated: five of Ethereum's slots."""
@@ -134,6 +135,16 @@ class ChainFollower:
             if not self.caught_up:
                 await asyncio.sleep(CATCH_UP_POLL_S)
         log.info("this node has caught up with the chain")
+
+    async def reach_head(self) -> bool:
+        """True if the projection has, within REACH_HEAD_S, all events that the chain has now."""
+        try:
+            head = await self._chain.head()
+            await self._projection.wait_until(lambda: self._projection.head()[0] >= head.rv, REACH_HEAD_S)
+        except VeilError as error:
+            log.debug("the projection may lack events: %s", error.message)
+            return False
+        return not self.problem and not self.last_read_failure()
 
     def _on_projection_change(self) -> None:
         """Notes the arrival of a new block, and ignores other changes of the projection."""

@@ -7,7 +7,7 @@ certified. A channel on standby is used only during a standstill (:mod:`veil.cha
 
 import asyncio
 import logging
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from functools import lru_cache
 from pathlib import Path
 
@@ -18,7 +18,8 @@ from veil.concurrency.task_set import TaskSet
 from veil.node.loop import LevelLoop
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
-from veil.types import Address, Generation, ObjectId
+from veil.types import Address, Generation, NamespaceId, ObjectId, namespace_of
+from veil.wire.objects import KINDS
 from veil.wire.policy import has_standby_channel, names_channel, read_policy
 
 log = logging.getLogger(__name__)
@@ -44,7 +45,8 @@ def _channel_in_policy(policy: bytes) -> str:
 class ChannelSwitch:
     """Writes objects to the channel while there is one, else to the chain. Implements :class:`veil.chain.ports.Objects`.
 
-    ``make`` opens a channel, given the path of its database and the address of its contract.
+    ``make`` opens a channel, given the path of its database and the address of its contract. ``reach_head`` is
+    :meth:`veil.node.chain_follower.ChainFollower.reach_head`.
     """
 
     def __init__(
@@ -55,12 +57,14 @@ class ChannelSwitch:
         projection: Projection,
         make: Callable[[Path, Address], Channel],
         caught_up: Callable[[], bool],
+        reach_head: Callable[[], Awaitable[bool]],
     ) -> None:
         self._directory = directory
         self._chain = chain
         self._projection = projection
         self._make = make
         self._caught_up = caught_up
+        self._reach_head = reach_head
         self._channel: Channel | None = None
         self._tasks = TaskSet()
         self._ending = TaskSet()
@@ -77,7 +81,10 @@ class ChannelSwitch:
 
     @property
     def has_ledgers(self) -> bool:
-        """False while this node fetches the ledgers after its start, an absence, or a standstill in which it was cut off."""
+        """False while this node fetches the ledgers after its start, an absence, or a standstill in which it was cut off.
+
+        It is true again once the node has given up, so that work goes on. A removal needs :meth:`complete_view`.
+        """
         return not self._was_cut_off or self._is_current
 
     @property
@@ -90,6 +97,20 @@ class ChannelSwitch:
         self.follow_policy()
         if self._channel is not None and not self._is_current:
             await self._channel.catching_up.after_absence()
+
+    async def complete_view(self, namespace: NamespaceId | None = None) -> bool:
+        """True if the projection has every write that was acknowledged before the call, in ``namespace`` or else in all.
+
+        It asks the chain and the channel's signers each time, because a node cannot tell by itself that it has missed a write.
+        """
+        if not self._is_current or not await self._reach_head():
+            return False
+        if self._channel is None:
+            return True
+        existing = {namespace_of(row.object_id) for row in self._projection.objects(KINDS["Namespace"])}
+        if not await self._channel.catching_up.fetch_all({namespace} if namespace else existing):
+            return False
+        return await self._reach_head() and self._is_current  # a ledger forgets what the chain has got meanwhile
 
     def _policy_address(self) -> str:
         """Returns the address of the channel's contract in the cluster's policy; empty for none."""

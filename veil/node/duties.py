@@ -48,6 +48,8 @@ DEMAND_S = 15.0
 COPIES_S = 15.0
 """The writer of objects makes their demands and copies. These two loops only complete what it could not, so they run rarely."""
 SOON_S = 0.5
+INCOMPLETE_S = 30.0
+"""How soon a loop that removes data tries again after it has found the view incomplete."""
 
 STATUS_REST_S, SERVICES_REST_S, APPENDS_REST_S = 0.1, 0.2, 0.25
 """These loops are woken many times while replicas start, and no start waits for them."""
@@ -63,6 +65,7 @@ class Duties:
         if (slots := parts.work.hosting.slots) is not None:
             slots.on_figures = self.figures.learn
         self._templates = BoundTemplates()
+        self._retries: dict[str, asyncio.TimerHandle] = {}
 
     @cached_property
     def table(self) -> list[Periodic]:
@@ -95,8 +98,9 @@ class Duties:
             Periodic("console's certificate", parts.listeners.console.reload_certificate, certificates.POLL_S),
             Periodic("memory at rest", memory.TrimAtRest().look, memory.REST_S),
             Periodic("old transcripts", self._prune_transcripts, PRUNE_S),
-            once_caught_up("data of deleted claims", self._prune_claims, PRUNE_S),
-            Periodic("keys of retired epochs", parts.keys.retired.sync, PRUNE_S),
+            Periodic("data of deleted claims", self._prune_claims, PRUNE_S, removes=True),
+            Periodic("unused name keys", parts.state.name_keys.sweep, PRUNE_S, removes=True),
+            once_caught_up("keys of retired epochs", parts.keys.retired.sync, PRUNE_S),
             Periodic("spent sealing keys", parts.keys.spent_keys.sync, PRUNE_S),
             Periodic("leftovers of ceremonies", protocols.posts.sync, PRUNE_S),
             Periodic("journal's disk", parts.health.disk.sync, CHECK_S),
@@ -130,13 +134,28 @@ class Duties:
         }
 
     def _guard_with_chain(self, loop: Periodic) -> Work:
-        """Returns the loop's work, which does nothing until the node has caught up if the loop ``needs_chain``."""
+        """Returns the loop's work, which does nothing while the node's view is less complete than the loop needs."""
+        follower = self._parts.state.follower
+        channel = self._parts.upkeep.channel
 
-        async def work_if_caught_up() -> None:
-            if self._parts.state.follower.caught_up:
+        async def work_if_current() -> None:
+            if not follower.caught_up:
+                return
+            if loop.removes:
+                is_current = await channel.complete_view()
+            else:
+                is_current = channel.has_ledgers and not self._parts.health.absence.has_slept
+            if is_current:
                 await loop.work()
+            else:
+                self._wake_after(loop.name, INCOMPLETE_S if loop.removes else SOON_S)
 
-        return work_if_caught_up if loop.needs_chain else loop.work
+        return work_if_current if loop.needs_chain or loop.removes else loop.work
+
+    def _wake_after(self, name: str, pause_s: float) -> None:
+        if name in self._retries:
+            self._retries[name].cancel()
+        self._retries[name] = asyncio.get_running_loop().call_later(pause_s, self._parts.later_parts.wake, name)
 
     async def sync_draining(self) -> None:
         """Follows the operator's hours, which come and go without an event, and goes on with a drain."""
@@ -240,7 +259,7 @@ class Duties:
         await self._parts.upkeep.resealing.sync()
         await self._parts.upkeep.notes.sync()
         await self._parts.upkeep.writer.name_keys.sync()
-        await self._parts.state.name_keys.sweep()
+        self._parts.state.name_keys.note_use()
 
     async def _check_shown(self) -> None:
         self._parts.state.reports.check_permissions()

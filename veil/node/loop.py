@@ -34,9 +34,14 @@ class Periodic:
     _: KW_ONLY
     rest_s: float = 0.0
     needs_chain: bool = False
-    """True if the loop waits until the chain has been read.
+    """True if the loop waits until the chain has been read, and while the node fetches ledgers after an absence.
 
     Until then, an object that the projection lacks may only be unread.
+    """
+    removes: bool = False
+    """True if the loop removes data or keys that the projection does not name.
+
+    Each pass then needs :meth:`veil.node.channel.ChannelSwitch.complete_view`, which asks other members: give it a long period.
     """
     woken_by_kinds: tuple[str, ...] = ()
     """Every change of an object of these kinds wakes it."""

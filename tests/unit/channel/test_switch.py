@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import AsyncIterator
 from pathlib import Path
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -35,6 +36,7 @@ class Switched:
             projection=node.projection,
             make=self._make,
             caught_up=lambda: self.caught_up,
+            reach_head=AsyncMock(return_value=True),
         )
         node.projection.subscribe(self.switch.follow_policy)
 

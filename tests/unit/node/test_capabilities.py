@@ -158,7 +158,7 @@ async def test_no_listed_capability_takes_a_protocol_of_the_core_parts(tmp_path:
 
 async def test_the_listed_capabilities_give_the_node_their_loops_and_sources(tmp_path: Path) -> None:
     async with whole_node(tmp_path) as whole:
-        waits = {loop.name: loop.needs_chain for one in whole.node.capabilities for loop in one.loops()}
+        waits = {loop.name: loop.needs_chain or loop.removes for one in whole.node.capabilities for loop in one.loops()}
         sources = whole.node.listeners.api._sources
     assert {name for name, needs_chain in waits.items() if not needs_chain} == {
         "changed objects",

@@ -2,6 +2,7 @@
 
 from collections.abc import AsyncIterator
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -56,7 +57,14 @@ async def test_pausing_and_running_fewer_at_a_time_are_no_new_template(world: An
 
 async def test_work_that_has_ended_is_recorded_and_deleted_in_time(world: Any) -> None:
     node, clock, mine = world.first, HandClock(float(AT_S)), [True]
-    endings = Endings(node.store, clock, acts=lambda of: mine[0], apply=node.writer.apply, delete=node.writer.delete)
+    endings = Endings(
+        node.store,
+        clock,
+        acts=lambda of: mine[0],
+        is_cronjob_gone=AsyncMock(return_value=True),
+        apply=node.writer.apply,
+        delete=node.writer.delete,
+    )
     made = await written(world, a_job(ttlSecondsAfterFinished=60))
     before = envelope_of(node)
     node.store.put(an_instance(phase="Running"))
@@ -93,7 +101,14 @@ async def test_runs_go_with_their_cronjob_whoever_acted_for_it(world: Any) -> No
         deleted.append(run["metadata"]["name"])
         return True
 
-    endings = Endings(node.store, HandClock(float(AT_S)), acts=lambda of: True, apply=node.writer.apply, delete=delete)
+    endings = Endings(
+        node.store,
+        HandClock(float(AT_S)),
+        acts=lambda of: True,
+        is_cronjob_gone=AsyncMock(return_value=True),
+        apply=node.writer.apply,
+        delete=delete,
+    )
     for called, cronjob in ((name, "backup"), ("hello", "backup"), ("kept-29500000", "kept")):
         run = a_job()
         run["metadata"] = {"name": called, "namespace": "default", "generation": 1, "labels": {LABEL_CRONJOB: cronjob}}
@@ -103,6 +118,9 @@ async def test_runs_go_with_their_cronjob_whoever_acted_for_it(world: Any) -> No
     await endings.sync()
     assert deleted == []
     node.store.delete("CronJob", "default", "backup")
+    endings._is_cronjob_gone.side_effect = [False, True]
+    await endings.sync()
+    assert deleted == [], "only the store lacks it"
     await endings.sync()
     assert deleted == [name], "the other one only has its label"
 
@@ -110,7 +128,12 @@ async def test_runs_go_with_their_cronjob_whoever_acted_for_it(world: Any) -> No
 async def test_a_workload_whose_labels_leave_no_room_stays_as_it_is(world: Any) -> None:
     node = world.first
     endings = Endings(
-        node.store, HandClock(float(AT_S)), acts=lambda of: True, apply=node.writer.apply, delete=node.writer.delete
+        node.store,
+        HandClock(float(AT_S)),
+        acts=lambda of: True,
+        is_cronjob_gone=AsyncMock(return_value=True),
+        apply=node.writer.apply,
+        delete=node.writer.delete,
     )
     full = a_job()
     del full["spec"]["parallelism"]
@@ -129,7 +152,14 @@ async def test_a_trial_that_is_left_over_is_deleted_in_time(world: Any) -> None:
         deleted.append(obj["metadata"]["name"])
         return True
 
-    endings = Endings(store, clock, acts=lambda of: mine[0], apply=world.first.writer.apply, delete=delete)
+    endings = Endings(
+        store,
+        clock,
+        acts=lambda of: mine[0],
+        is_cronjob_gone=AsyncMock(return_value=True),
+        apply=world.first.writer.apply,
+        delete=delete,
+    )
     store.put(a_workload("left", trial=True))
     store.put(a_workload("real"))
     await endings.sync()

@@ -10,7 +10,7 @@ from veil.backups.engine import BackupEngine
 from veil.mesh.ports import Handler
 from veil.node.backups.jobs import JOBS_S, BackupJobs
 from veil.node.backups.ledger import BackupLedger
-from veil.node.backups.leftovers import BackupLeftovers
+from veil.node.backups.leftovers import LEFTOVERS_S, BackupLeftovers
 from veil.node.backups.local_claims import LocalClaims
 from veil.node.backups.orders import BackupOrders
 from veil.node.backups.renewal import RENEWAL_S, renew_rules
@@ -45,12 +45,14 @@ class BackupCapability(Capability):
     def __init__(self, node: CoreParts) -> None:
         self._jobs = _make_jobs(node.base, node.state, node.work)
         self._supervision = _make_supervision(node.base, node.state, node.upkeep.writer, self._jobs)
+        self._leftovers = _make_leftovers(node.base, node.state, node.upkeep.writer)
         self._renew = partial(renew_rules, node.state.store, node.base.clock, node.upkeep.writer.apply)
 
     def loops(self) -> list[Periodic]:
         return [
             Periodic("backups of claims", self._supervision.sync, BACKUPS_S, needs_chain=True),
             Periodic("rules for backups", self._renew, RENEWAL_S, needs_chain=True),
+            Periodic("leftovers of backups", self._leftovers.sync, LEFTOVERS_S, removes=True),
             Periodic("jobs on claims", self._jobs.sync, JOBS_S),
         ]
 
@@ -95,16 +97,19 @@ def _make_supervision(base: Foundation, state: ClusterState, writer: ChainWriter
         name_of=state.viewpoint.name_of,
     )
     ledger = BackupLedger(store, writer.apply, is_newest=partial(_is_newest, state))
-    held = partial(_held_claims, state)
-    leftovers = BackupLeftovers(store, base.clock, acts=acts, apply=writer.apply, delete=writer.delete, held=held)
     context = BackupContext(
         acts=acts,
         place=place_of(base.identity.peer_id),
         least_version=lambda: least_version_in(state.projection.policy()),
-        tidy=leftovers.sync,
     )
     restores = Restores(store, orders, ledger, base.clock, base.random)
     return BackupSupervision(store, base.clock, context, orders, ledger, restores)
+
+
+def _make_leftovers(base: Foundation, state: ClusterState, writer: ChainWriter) -> BackupLeftovers:
+    acts = partial(state.acting.acts, needs=compatibility.BACKUPS)
+    held = partial(_held_claims, state)
+    return BackupLeftovers(state.store, base.clock, acts=acts, apply=writer.apply, delete=writer.delete, held=held)
 
 
 def _holder_at(state: ClusterState, place: str, namespace: str, name: str) -> DataHolder | None:

@@ -13,6 +13,9 @@ from veil.types import Clock, Obj
 from veil.wire.aliases import is_alias
 from veil.wire.claims import ClaimAddress
 
+LEFTOVERS_S = 240.0
+"""How often the node looks for leftovers."""
+
 LEFT_S = 600.0
 """How long something has to look left over. A node that has just started may not show all objects yet."""
 

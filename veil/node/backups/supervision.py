@@ -2,7 +2,7 @@
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Callable, Coroutine
 from dataclasses import dataclass, field
 from functools import partial
 
@@ -59,8 +59,6 @@ class BackupContext:
     place: str
     """This node's place, as the chain names it for data."""
     least_version: Callable[[], Release]
-    tidy: Callable[[], Awaitable[None]]
-    """Removes what deleted claims and rules have left on the chain."""
 
 
 class BackupSupervision:
@@ -92,7 +90,6 @@ class BackupSupervision:
                 self._start_due_job(claim)
             elif job := self._restoring.pop(_key(claim), None):
                 job.task.cancel()
-        await self._context.tidy()
 
     async def close(self) -> None:
         """Stops following all jobs. The acting home node goes on with a restore."""

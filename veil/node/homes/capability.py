@@ -63,7 +63,8 @@ class HomesCapability(Capability):
             Periodic("further homes", self._further.sync, SYNC_S, needs_chain=True),
             Periodic("home keys", self._complete_keys, SYNC_S, needs_chain=True),
             Periodic("deposits of names", self._deposits.sync, PERIOD_S, needs_chain=True),
-            Periodic("kept names", self._keeper.sweep, SWEEP_S, needs_chain=True),
+            Periodic("kept names", self._keeper.sweep, SWEEP_S, removes=True),
+            Periodic("unused home keys", self._keys.sweep, SWEEP_S, removes=True),
         ]
 
     def protocols(self) -> Mapping[str, Handler]:

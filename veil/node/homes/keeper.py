@@ -59,7 +59,7 @@ class NamesKeeper:
         self.handlers: dict[str, Handler] = {NAMES_DEPOSIT: self._store_deposit, STANDBY_NAMES: self._answer}
 
     async def sweep(self) -> None:
-        """Forgets deleted namespaces, and old reports. The projection must have caught up."""
+        """Forgets deleted namespaces, and old reports. The view must be complete."""
         for namespace in list(self._reports):
             self._expire(namespace)
         async with self._writing:

@@ -45,20 +45,23 @@ class HomeKeys:
         self._adopted: set[Digest] = set()
 
     async def sync(self) -> None:
-        """Gets the keys that are missing, and deletes those that this node needs no more. Level-triggered."""
+        """Gets the keys that are missing, and forgets those that this node needs no more. Level-triggered."""
         parts, fetched = self._parts(), dict[NamespaceId, Mapping[Digest, bytes]]()
         self._sealed_here.intersection_update(parts)
         if ended := self._adopted - parts.keys():
             self._contents.lend({}, life=b"", instead_of=ended)
             self._adopted -= ended
-        if stored := set(self._folder.glob("*")):
-            for path in stored - {self._path(envelope, digest) for digest, envelope in parts.items()}:
-                path.unlink()
         for digest in parts.keys() - self._sealed_here:
             try:
                 await self._complete(parts[digest], digest, fetched)
             except VeilError as error:
                 log.debug("this home node lacks a key of %s: %s", parts[digest].name, error.message)
+
+    async def sweep(self) -> None:
+        """Deletes the files of the keys that this node needs no more. The view must be complete."""
+        if stored := set(self._folder.glob("*")):
+            for path in stored - {self._path(envelope, digest) for digest, envelope in self._parts().items()}:
+                path.unlink()
 
     def _parts(self) -> dict[Digest, Envelope]:
         parts: dict[Digest, Envelope] = {}

@@ -30,8 +30,9 @@ from veil.objects.metadata.resealing import NotesResealing
 from veil.objects.replication import Replication
 from veil.objects.resealing import Resealing
 from veil.objects.writer import ChainWriter, WriterLookups
+from veil.store.projection import Projection
 from veil.types import Address, Obj
-from veil.wire.objects import object_id
+from veil.wire.objects import KINDS, namespace_id, object_id
 from veil.wire.policy import seals_by_default
 from veil.wire.presence import agreed_digest
 
@@ -64,6 +65,7 @@ def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
         projection=projection,
         make=partial(make_channel, base, state),
         caught_up=lambda: state.follower.caught_up,
+        reach_head=state.follower.reach_head,
     )
     writer = _writer(base, state, keys, work, channel)
     claims = ClaimWriter(writer, store=store, projection=projection, contents=state.contents, mesh=mesh, acting=acting)
@@ -97,7 +99,13 @@ def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
             annotate=writer.annotate,
         ),
         endings=Endings(
-            store, base.clock, acts=acting.acts_on, apply=writer.apply, delete=writer.delete, is_counted=replica_counts.is_counted
+            store,
+            base.clock,
+            acts=acting.acts_on,
+            apply=writer.apply,
+            delete=writer.delete,
+            is_counted=replica_counts.is_counted,
+            is_cronjob_gone=partial(_is_cronjob_gone, projection, channel),
         ),
         claims=claims,
         claim_places=ClaimPlaces(
@@ -112,6 +120,13 @@ def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
         replica_counts=replica_counts,
         membership=_membership(base, state, keys, work, later_parts),
     )
+
+
+async def _is_cronjob_gone(projection: Projection, channel: ChannelSwitch, namespace: str, name: str) -> bool:
+    space = namespace_id(namespace)
+    if not await channel.complete_view(space) or projection.names.lacks_key(space):
+        return False
+    return projection.object(KINDS["CronJob"], projection.names.id_of("CronJob", namespace, name)) is None
 
 
 def make_channel(base: Foundation, state: ClusterState, path: Path, address: Address) -> Channel:

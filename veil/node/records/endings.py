@@ -30,6 +30,7 @@ class Endings:
     ``acts`` is true for a workload in this node's charge; ``apply`` and ``delete`` write to the chain.
 
     ``is_counted`` is false for work on every node that may need more replicas. That has not succeeded yet.
+    ``is_cronjob_gone`` looks a namespace and a name up in a complete view, because the store may not show a CronJob yet.
     """
 
     def __init__(
@@ -40,9 +41,11 @@ class Endings:
         acts: Callable[[Obj], bool],
         apply: Callable[[Admitted, Obj | None], Awaitable[Obj]],
         delete: Callable[[Obj], Awaitable[bool]],
+        is_cronjob_gone: Callable[[str, str], Awaitable[bool]],
         is_counted: Callable[[Obj], bool] = lambda workload: True,
     ) -> None:
         self._is_counted = is_counted
+        self._is_cronjob_gone = is_cronjob_gone
         self._store = store
         self._clock = clock
         self._acts = acts
@@ -62,8 +65,12 @@ class Endings:
         async def delete(run: Obj) -> None:
             await self._delete(run)
 
+        async def delete_orphan(run: Obj) -> None:
+            if await self._is_cronjob_gone(run["metadata"]["namespace"], run["metadata"]["labels"][LABEL_CRONJOB]):
+                await self._delete(run)
+
         orphans = [run for run in work if self._is_orphaned_run(run)]
-        await reconcile_each(orphans, delete, for_what="that its CronJob is gone")
+        await reconcile_each(orphans, delete_orphan, for_what="that its CronJob is gone")
         await reconcile_each([workload for workload in work if workload not in orphans], reconcile, for_what="how it ended")
         await reconcile_each(self._abandoned_trials(), delete, for_what="that its question is over")
 
@@ -76,7 +83,7 @@ class Endings:
         ]
 
     def _is_orphaned_run(self, workload: Obj) -> bool:
-        """True if it is a run of a CronJob that is not there any more."""
+        """True if it is a run of a CronJob that the store lacks."""
         metadata, run = metadata_of(workload), run_of(workload)
         cronjob = (metadata.get("labels") or {}).get(LABEL_CRONJOB, "")
         is_run = bool(cronjob) and run_name(cronjob, run.due_s) == run.name

@@ -13,6 +13,7 @@ from veil.node.updates.keeper import DepositKeeper
 from veil.wire.peers.updates import OBJECT_KEYS
 
 FETCH_S, DEPOSITS_S, DEPOSITS_REST_S, SWEEP_S = 1.0, 30.0, 1.0, 60.0
+KEYS_SWEEP_S = 600.0
 
 
 class UpdatesCapability(Capability):
@@ -31,7 +32,7 @@ class UpdatesCapability(Capability):
         return [
             Periodic("changed objects", self._fetcher.sync, FETCH_S),
             Periodic("deposits of keys", deposits, DEPOSITS_S, rest_s=DEPOSITS_REST_S, needs_chain=True, woken_by_kinds=kinds),
-            Periodic("kept keys", self._keeper.sweep, SWEEP_S, needs_chain=True),
+            Periodic("kept keys", self._keeper.sweep, KEYS_SWEEP_S, removes=True),
             Periodic("kept objects", self._updated.sweep, SWEEP_S, needs_chain=True),
         ]
 

@@ -31,7 +31,7 @@ class DepositKeeper:
         self.handlers: dict[str, Handler] = {KEYS_DEPOSIT: self._store_deposit, STANDBY_KEYS: self._answer}
 
     async def sweep(self) -> None:
-        """Forgets the deposits of templates that are gone. The projection must have caught up."""
+        """Forgets the deposits of templates that are gone. The view must be complete."""
         async with self._writing:
             if stored := set(self._folder.glob("*")):
                 workloads = (

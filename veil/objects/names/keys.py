@@ -102,8 +102,8 @@ class NameKeys:
         """Returns the keys that this node still has of a deleted namespace."""
         return [kept.key for kept in self._files.kept.values() if kept.namespace == namespace]
 
-    async def sweep(self) -> None:
-        """Deletes the keys that have been unused for as long as a deleted claim's data is held. Level-triggered."""
+    def note_use(self) -> None:
+        """Records which keys are in use, and since when the others are not. Level-triggered."""
         if (tip := self._projection.tip()) is None:
             return
         for kept in list(self._files.kept.values()):
@@ -112,7 +112,14 @@ class NameKeys:
                 self._files.put(replace(kept, life=life, copies=kept.copies | {space.steering.sealed_key}, unused_since_s=None))
             elif kept.unused_since_s is None:
                 self._files.put(replace(kept, unused_since_s=tip.timestamp_s))
-            elif tip.timestamp_s >= kept.unused_since_s + HELD_S:
+
+    async def sweep(self) -> None:
+        """Deletes the keys that have been unused for as long as a deleted claim's data is held. The view must be complete."""
+        self.note_use()
+        tip = self._projection.tip()
+        for kept in list(self._files.kept.values()):
+            if tip is not None and kept.unused_since_s is not None and tip.timestamp_s >= kept.unused_since_s + HELD_S:
+                space = self._names.namespace_envelope(kept.namespace)
                 self._files.delete(kept)
                 if space is None or space.name_key != kept.key.fingerprint:
                     await self._drop_copies(kept)

@@ -74,7 +74,7 @@ class SingleRuns:
 
     def tick(self) -> None:
         """Forgets the replicas of templates that are gone."""
-        if self.local.now() >= self._sweep_s:
+        if self.local.now() >= self._sweep_s and self.local.has_ledgers():
             self._sweep_s = self.local.now() + SWEEP_S
             self._remove(
                 [bound.leaf for proofs in self._of_workload.values() for bound in proofs.values() if self._is_over(bound)]

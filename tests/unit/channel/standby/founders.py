@@ -74,6 +74,7 @@ class Machine:
             projection=self.projection,
             make=self._make,
             caught_up=lambda: self.caught_up,
+            reach_head=self._is_at_head,
         )
         self.projection.subscribe(self.switch.follow_policy)
         self._following = asyncio.create_task(follow(node.chain, self.projection))
@@ -81,6 +82,9 @@ class Machine:
         await self.switch.catch_up()
         self.caught_up = True
         self.switch.follow_policy()
+
+    async def _is_at_head(self) -> bool:
+        return self.projection.head()[0] == self.node.chain.ledger.state.head.rv
 
     def _make(self, path: Path, address: Address) -> Channel:
         node = self.node

@@ -98,12 +98,10 @@ class BackupHome:
         )
         random.bytes(len(self.orders))
         ledger = BackupLedger(store, self.apply, is_newest=lambda obj: not self.lags)
-        tidy = BackupLeftovers(
+        self._tidy = BackupLeftovers(
             store, clock, acts=lambda name: True, apply=self.apply, delete=self.delete, held=lambda: self.held
         ).sync
-        standing = BackupContext(
-            acts=lambda name: True, place=place_of(HOME), least_version=lambda: self.least_version, tidy=tidy
-        )
+        standing = BackupContext(acts=lambda name: True, place=place_of(HOME), least_version=lambda: self.least_version)
         self.backups = BackupSupervision(store, clock, standing, orders, ledger, Restores(store, orders, ledger, clock, random))
 
     def _holder_at(self, place: str, namespace: str, name: str) -> DataHolder | None:
@@ -211,6 +209,7 @@ class BackupHome:
     async def run(self, seconds: float) -> None:
         for _ in range(int(seconds / BACKUPS_S)):
             await self.backups.sync()
+            await self._tidy()
             await asyncio.sleep(BACKUPS_S)
 
     async def skip(self, seconds: float) -> None:

@@ -288,7 +288,9 @@ async def test_a_later_home_node_opens_older_workloads_also_after_a_restart_alon
     async def opens_after_a_start() -> bool:
         site = Site(world, World(identity=world.other))
         await site.look()
-        await HomeKeys(tmp_path, site.identity, world.projection, site.contents, site.viewing.keys_of_homes).sync()
+        keys = HomeKeys(tmp_path, site.identity, world.projection, site.contents, site.viewing.keys_of_homes)
+        await keys.sync()
+        await keys.sweep()
         return WITHHELD not in (await site.look())["metadata"].get("annotations", {})
 
     assert not await opens_after_a_start()

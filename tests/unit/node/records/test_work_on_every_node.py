@@ -2,6 +2,7 @@
 
 from collections.abc import AsyncIterator
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -39,6 +40,7 @@ class Study:
             home.store,
             LoopClock(),
             acts=lambda of: True,
+            is_cronjob_gone=AsyncMock(return_value=True),
             apply=writer.apply,
             delete=writer.delete,
             is_counted=self.counts.is_counted,
