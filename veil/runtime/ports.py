@@ -39,6 +39,8 @@ class Mount:
     """True if the container sees what the machine mounts below it later."""
     image_files: bool = False
     """True if an empty directory begins with what the image has at ``destination``. Only containerd's driver does that."""
+    is_granted: bool = False
+    """True if it needs the operator's permission: a hostPath, an NFS export or a dataset."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,8 +1,6 @@
 """Layers put one on the other as the OCI image specification's layer.md says: a running container's root, seen from outside."""
 
 import gzip
-import io
-import json
 import os
 import stat
 import subprocess
@@ -13,34 +11,12 @@ from typing import Any
 
 import pytest
 
+from tests.integration.runtime.layered_images import NAME, WRITTEN_S, build, entry, tar
 from veil.runtime.containerd import ContainerdRuntime
-from veil.runtime.images.layout_writer import CONFIG_TYPE, LAYER_TYPE, LayoutWriter
-from veil.runtime.images.oci import architecture, sha256
+from veil.runtime.images.layout_writer import LAYER_TYPE
 from veil.runtime.ports import ContainerSpec
 
 pytestmark = pytest.mark.runtime
-
-NAME = "veil.dev/layers:1"
-WRITTEN_S = 1_000_000_000
-
-
-def entry(name: str, kind: bytes = tarfile.REGTYPE, **fields: Any) -> tarfile.TarInfo:
-    found = tarfile.TarInfo(name)
-    found.type, found.mtime, found.mode = kind, WRITTEN_S, 0o755 if kind == tarfile.DIRTYPE else 0o644
-    for field, value in fields.items():
-        setattr(found, field, value)
-    return found
-
-
-def tar(*entries: tarfile.TarInfo) -> bytes:
-    """Every file's content is its name."""
-    out = io.BytesIO()
-    with tarfile.open(fileobj=out, mode="w", format=tarfile.PAX_FORMAT) as archive:
-        for one in entries:
-            data = one.name.encode() if one.isreg() and "/.wh." not in f"/{one.name}" else b""
-            one.size = len(data)
-            archive.addfile(one, io.BytesIO(data))
-    return out.getvalue()
 
 
 def zstd(data: bytes) -> bytes:
@@ -72,29 +48,6 @@ UPPER = tar(
     entry("swap"),
 )
 FOREIGN = tar(entry("foreign"))
-
-
-def build(archive: Path, target: Path, layers: dict[str, bytes], plain: list[bytes], **more: Any) -> None:
-    """busybox with ``layers``, by media type, on top; ``plain``: what they are unpacked."""
-    with tarfile.open(archive) as source:
-
-        def read(name: str) -> bytes:
-            file = source.extractfile(name)
-            assert file is not None
-            return file.read()
-
-        def blob(described: dict[str, Any]) -> bytes:
-            return read("blobs/" + described["digest"].replace(":", "/"))
-
-        manifest = json.loads(blob(json.loads(read("index.json"))["manifests"][0]))
-        config, own = json.loads(blob(manifest["config"])), [(layer["mediaType"], blob(layer)) for layer in manifest["layers"]]
-    config["rootfs"]["diff_ids"] += map(sha256, plain)
-    config["config"].update(more)
-    with target.open("wb") as file, LayoutWriter(file) as writer:
-        described = [writer.add(kind, io.BytesIO(data)) for kind, data in (*own, *layers.items())]
-        writer.finish(
-            writer.add_json(CONFIG_TYPE, config), described, platform={"os": "linux", "architecture": architecture()}, name=NAME
-        )
 
 
 @pytest.fixture

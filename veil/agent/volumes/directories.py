@@ -236,7 +236,17 @@ def mounts_of(container: Mapping[str, Any], volumes: Mapping[str, Volume]) -> tu
             source = source / sub_path if volume.files else volume.parts[sub_path]
         follows = entry.get("mountPropagation", "None") == "HostToContainer"
         has_image_files = volume.image_files and not sub_path
-        mounts.append(Mount(source=source, destination=path, read_only=read_only, follows=follows, image_files=has_image_files))
+        is_granted = volume.kind in (VolumeKind.HOST_PATH, VolumeKind.NFS, VolumeKind.DATASET)
+        mounts.append(
+            Mount(
+                source=source,
+                destination=path,
+                read_only=read_only,
+                follows=follows,
+                image_files=has_image_files,
+                is_granted=is_granted,
+            )
+        )
     return tuple(sorted(mounts, key=lambda mount: mount.destination))
 
 

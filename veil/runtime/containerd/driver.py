@@ -41,7 +41,14 @@ from veil.runtime.containerd.images.volume_files import fill, is_new
 from veil.runtime.containerd.isolation.apparmor import load_profile, with_todays_profile
 from veil.runtime.containerd.isolation.groups import ContainerGroups
 from veil.runtime.containerd.isolation.limits import files_limit, limit_cpu
-from veil.runtime.containerd.isolation.user_namespace import clear, root_outside, stage_mounts, suits, with_user_namespace
+from veil.runtime.containerd.isolation.user_namespace import (
+    clear,
+    root_outside,
+    stage_mounts,
+    suits,
+    with_networks_ids,
+    with_user_namespace,
+)
 from veil.runtime.containerd.isolation.user_namespace_trial import remember, why_not
 from veil.runtime.containerd.isolation.views import Views, needs_covers
 from veil.runtime.containerd.launches import Launches
@@ -575,7 +582,11 @@ class ContainerdRuntime:
                 await self._create_task_cleanly(record, mounts, logs)
 
     async def _create_task_cleanly(self, record: Any, mounts: Any, logs: tuple[Path, Path]) -> None:
-        spec = json.loads(record.spec.value)
+        stored = json.loads(record.spec.value)
+        spec = await asyncio.to_thread(with_networks_ids, stored)
+        if spec != stored:
+            record.spec.CopyFrom(spec_any(spec))
+            await self._update_record("spec", id=record.id, spec=record.spec)
         launcher = await asyncio.to_thread(self._launches.prepare, record.id, spec, record.runtime.name)
         files = self._consoles.files(record.id, logs, stdin=bool(record.labels.get(STDIN)), tty=spec["process"]["terminal"])
         root = await asyncio.to_thread(self._prepare_files, record, spec, mounts, logs)

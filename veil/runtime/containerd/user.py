@@ -17,9 +17,9 @@ from veil.runtime.containerd.connection import ContainerdConnection
 from veil.runtime.containerd.images.snapshots import Snapshots
 from veil.runtime.containerd.spec import User
 from veil.runtime.locks import Locks
+from veil.runtime.machine.userns import IDS
 
 MAX_FILE_BYTES = 1 << 20
-MAX_ID = (1 << 31) - 1
 MAX_LINKS = 8
 """How many symbolic links are followed on the way to one file."""
 
@@ -91,10 +91,13 @@ def resolve_user(user: str, roots: Sequence[Path]) -> User:
     groups = _read(roots, "group") if needs_files(user) else []
     if group:
         gid = int(group) if group.isdecimal() else _group_id(groups, group)
-    if not 0 <= uid <= MAX_ID or not 0 <= gid <= MAX_ID:
-        raise ContainerFailed(f"the image's user {user!r} is out of range", hint=f"ids go from 0 to {MAX_ID}")
     user_name = entry[0] if entry is not None else name
     additional_gids = () if group else tuple(int(line[2]) for line in groups if len(line) > 3 and user_name in line[3].split(","))
+    highest = max(uid, gid, *additional_gids)
+    if highest >= IDS:
+        raise ContainerFailed(
+            f"the ID {highest} of the image's user {user!r} is out of range", hint=f"ids go from 0 to {IDS - 1}"
+        )
     return User(uid, gid, additional_gids)
 
 

@@ -13,6 +13,7 @@ import struct
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
+from contextlib import suppress
 from pathlib import Path
 from threading import Thread
 from typing import TypeVar
@@ -21,7 +22,7 @@ from veil.errors import ContainerFailed
 from veil.processes import libc
 from veil.runtime.isolation import OPEN_TO_ALL_USERS
 from veil.runtime.machine.mounts import bind
-from veil.runtime.machine.userns import any_namespace, process_inside
+from veil.runtime.machine.userns import IDS, any_namespace, id_outside, process_inside
 
 log = logging.getLogger(__name__)
 
@@ -104,6 +105,8 @@ def _set_up_own() -> None:
         fcntl.ioctl(any_socket, _SIOCSIFFLAGS, struct.pack("16sh14x", b"lo", _IFF_UP))
     for name, value in OPEN_TO_ALL_USERS.items():
         Path("/proc/sys", *name.split(".")).write_text(value)
+    with suppress(OSError):  # an older kernel accepts no group above 2^31 - 1 here
+        Path("/proc/sys/net/ipv4/ping_group_range").write_text(f"0 {id_outside(IDS - 1)}")
 
 
 async def run_to_completion(work: Callable[[], T], name: str) -> T:

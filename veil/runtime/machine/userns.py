@@ -7,11 +7,15 @@ import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from typing import NamedTuple
 
 from veil.processes import subprocesses
 
-IDS = 1 << 20
-"""How many users and groups there are inside, from 0 on. Files that an image gives to a higher one have no owner there."""
+IDS = 1 << 31
+"""How many users and groups there are inside, from 0 on: all that Kubernetes and runc accept."""
+
+LOW_IDS = 1 << 20
+"""How many ids follow FIRST outside. A namespace that release 0.9.0 made has only these."""
 
 FIRST = 1 << 30
 """Id 0 inside is this id outside, on every machine: above what useradd gives people for their own containers (SUB_UID_MAX), in
@@ -19,6 +23,28 @@ the part that systemd leaves to containers.
 """
 
 _NS_GET_USERNS = 0xB701
+
+
+class IdRange(NamedTuple):
+    """Maps ``size`` ids, as one line of a ``uid_map`` does."""
+
+    inside: int
+    outside: int
+    size: int
+
+
+RANGES = (IdRange(0, FIRST, LOW_IDS), IdRange(LOW_IDS, IDS + LOW_IDS - 1, IDS - LOW_IDS))
+"""The high ids fill the end of the kernel's range, which is 2^32 - 2, because directory services use those below 2^31.
+
+systemd's UIDS-GIDS warns that devpts' options and setfsuid read such numbers as negative. A container passes its own ids to both,
+and the usual users stay below 2^31 outside too.
+"""
+
+
+def id_outside(inside: int) -> int:
+    """Returns the machine's id for a user or group of a container."""
+    (ids,) = (ids for ids in RANGES if ids.inside <= inside < ids.inside + ids.size)
+    return ids.outside + inside - ids.inside
 
 
 @contextmanager
@@ -29,7 +55,7 @@ def process_inside(*more: str) -> Iterator[int]:
     """
     with waiting_process("unshare", "--user", *more) as pid:
         for kind in ("uid_map", "gid_map"):
-            Path(f"/proc/{pid}/{kind}").write_text(f"0 {FIRST} {IDS}")
+            Path(f"/proc/{pid}/{kind}").write_text("".join(f"{ids.inside} {ids.outside} {ids.size}\n" for ids in RANGES))
         yield pid
 
 
@@ -67,3 +93,22 @@ def owner_of(network: Path) -> int | None:
         os.close(owner)
         return None
     return owner
+
+
+def ranges_of(network: Path) -> list[IdRange]:
+    """Returns the ids of the user namespace that owns a network namespace. Raises OSError, also for the machine's own."""
+    with opened_owner(network) as owner, waiting_process("nsenter", f"--user={owner}", "--preserve-credentials") as pid:
+        lines = Path(f"/proc/{pid}/uid_map").read_text().splitlines()
+    return [IdRange(*map(int, line.split())) for line in lines]
+
+
+@contextmanager
+def opened_owner(network: Path) -> Iterator[Path]:
+    """Yields a path of the user namespace that owns a network namespace. Raises OSError, also for the machine's own."""
+    owner = owner_of(network)
+    if owner is None:
+        raise OSError(0, "it belongs to the machine's root", str(network))
+    try:
+        yield Path(f"/proc/{os.getpid()}/fd/{owner}")
+    finally:
+        os.close(owner)

@@ -43,7 +43,7 @@ async def test_every_kind_of_volume(host: Any) -> None:
         Mount(source=home / "disk" / "disk", destination="/v/disk"),
         Mount(source=home / "memory" / "fast", destination="/v/fast"),
         Mount(source=home / "memory" / "key", destination="/v/key", read_only=True),
-        Mount(source=shared, destination="/v/shared"),
+        Mount(source=shared, destination="/v/shared", is_granted=True),
     )
     assert host.in_memory == [(home / "memory", 1 << 20)]
     for name in ("conf", "key"):
@@ -188,7 +188,7 @@ async def test_what_an_nfs_server_has_is_where_the_operator_mounted_it(host: Any
     host.want(replace(with_volumes(host, FILMS), own=True), with_volumes(host, FILMS, number=2))
     await host.until(lambda: host.status().phase == "Running" and host.status(2).reason == "VolumeUnavailable")
     assert host.machine.records[host.id()].spec.mounts[-1] == Mount(
-        source=tmp_path / "films", destination="/v/films", read_only=True
+        source=tmp_path / "films", destination="/v/films", read_only=True, is_granted=True
     )
     assert host.status(2).message == "volume films: this node has not mounted nas:/export/films for this namespace"
 

@@ -11,7 +11,7 @@ import pytest
 
 from veil.errors import ContainerFailed
 from veil.runtime.containerd.spec import User
-from veil.runtime.containerd.user import USER_KEPT_S, ImageUsers
+from veil.runtime.containerd.user import USER_KEPT_S, ImageUsers, resolve_user
 
 pytestmark = pytest.mark.looptime
 
@@ -63,3 +63,11 @@ async def test_an_unknown_user_is_refused_each_time(daemon: Any) -> None:
         with pytest.raises(ContainerFailed, match="ghost"):
             await users.find("ghost", "one")
     assert daemon.snapshots == set()
+
+
+def test_a_further_group_out_of_range_is_refused_by_its_number(tmp_path: Path) -> None:
+    (tmp_path / "etc").mkdir()
+    (tmp_path / "etc/passwd").write_text("app:x:1000:0::/:/bin/sh\n")
+    (tmp_path / "etc/group").write_text("wraps:x:4294967296:app\n")
+    with pytest.raises(ContainerFailed, match="the ID 4294967296"):
+        resolve_user("app", [tmp_path])

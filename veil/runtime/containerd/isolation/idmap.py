@@ -1,6 +1,6 @@
 """Makes mounts through which files have other owners: the system calls behind containers whose root has no rights outside.
 
-An idmapped mount shows the files of id 0 as owned by FIRST, those of id 1 as owned by FIRST + 1, and so on. Writes are mapped
+An idmapped mount shows each file as owned by the id that its owner has outside a container's user namespace. Writes are mapped
 back. Nothing is copied or changed on the disk. Source: open_tree(2), mount_setattr(2), move_mount(2).
 """
 

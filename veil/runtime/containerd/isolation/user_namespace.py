@@ -21,7 +21,7 @@ from veil.runtime.containerd.schema import message
 from veil.runtime.containerd.spec import SHM, User
 from veil.runtime.devices import NODE_TYPES, Devices
 from veil.runtime.machine.mounts import bind, mount, unmount
-from veil.runtime.machine.userns import FIRST, IDS, owner_of
+from veil.runtime.machine.userns import IDS, LOW_IDS, RANGES, IdRange, id_outside, opened_owner, owner_of, ranges_of
 from veil.runtime.ports import TERMINATION_LOG, ContainerSpec
 
 _ANNOTATION = "veil.dev/mounts"
@@ -31,34 +31,44 @@ It has the staging directory, each mount as [source, whether its ids are mapped]
 their nodes, and the files of their driver.
 """
 
+_PING_GROUPS = "net.ipv4.ping_group_range"
+
 _OWNER = "owner"
 """Where the user namespace of the container's network is mounted."""
 
 
 def suits(spec: ContainerSpec, user: User) -> bool:
-    """True if the container can run in a user namespace. Blocks for a moment. Raises OSError.
+    """True if the container can run in a user namespace. Blocks for a moment. Raises OSError, ContainerFailed.
 
     It cannot with the machine's own network, whose low ports are for the machine's root, or with a network that belongs to the
     machine's root. Nor can it with the machine's processes or shared memory, or with a file system whose ids cannot be mapped.
-    Only the operator grants any of these.
-
-    An image by itself can avoid the namespace in one way: it names a user or group beyond IDS. It then runs as a user that is not
-    root, and cannot become root.
+    A guest runs outside only for what the operator has granted.
     """
-    return (
-        spec.network != "host"
-        and not (spec.host_pid or spec.host_ipc)
-        and (user.uid == 0 or max(user.uid, user.gid, *user.additional_gids) < IDS)
-        and all(can_map(mounted.source) for mounted in spec.mounts)
-        and (spec.network == "none" or _has_owner(Path(spec.network)))
-    )
+    if spec.network == "host" or spec.host_pid or spec.host_ipc:
+        return False
+    unmapped = [mounted for mounted in spec.mounts if not can_map(mounted.source)]
+    if unmapped and spec.guest and not any(mounted.is_granted for mounted in unmapped):
+        raise ContainerFailed(
+            f"the node's file system for {unmapped[0].destination} cannot map IDs into a user namespace",
+            hint="ask its operator to keep the node's directory on ext4, XFS or Btrfs",
+        )
+    if unmapped:
+        return False
+    if spec.network == "none":
+        return True
+    if not _has_owner(Path(spec.network)):
+        return False
+    highest = max(user.uid, user.gid, *user.additional_gids)
+    if spec.guest or user.uid == 0 or highest < LOW_IDS:
+        return True
+    return highest <= _last_id(_ranges_in(spec.network))  # the owner's Pod of release 0.9.0 goes on as it began
 
 
 def _has_owner(network: Path) -> bool:
     try:
         owner = owner_of(network)
     except OSError:
-        return False  # runc says what is wrong with it
+        return True  # its start says what is wrong; a tenant can end the process whose network it joins
     if owner is None:
         return False
     os.close(owner)
@@ -92,15 +102,10 @@ def with_user_namespace(plain: Mapping[str, Any], home: Path, devices: Devices |
         mounts.append({"destination": node["path"], "type": "bind", "source": str(home / f"node-{number}"), "options": options})
     staging: dict[str, Any] = {"home": str(home), "network": network, "sources": sources}
     staging |= {"nodes": linux["devices"], "driver": driver} if devices else {}
-    ids = [{"containerID": 0, "hostID": FIRST, "size": IDS}]
     changed = {
         "namespaces": [*linux["namespaces"], {"type": "user"} | ({"path": str(home / _OWNER)} if network else {})],
-        "uidMappings": ids,
-        "gidMappings": ids,
         "devices": [],
-        "sysctl": {
-            key: _mapped_groups(value) if key.endswith("ping_group_range") else value for key, value in linux["sysctl"].items()
-        },
+        **_id_settings(linux, RANGES),
     }
     return {
         **plain,
@@ -110,9 +115,44 @@ def with_user_namespace(plain: Mapping[str, Any], home: Path, devices: Devices |
     }
 
 
-def _mapped_groups(bounds: str) -> str:
-    """Cuts a range of groups off at the namespace's last group, because the kernel refuses a longer one."""
-    return " ".join(str(min(int(word), IDS - 1)) if word.isdecimal() else word for word in bounds.split())
+def with_networks_ids(spec: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Returns the specification with the ids of the user namespace that it joins. Blocks. Raises ContainerFailed.
+
+    Either of the two can be of release 0.9.0, and newer versions of runc refuse a difference.
+    """
+    network = json.loads(spec["annotations"][_ANNOTATION])["network"] if root_outside(spec) else ""
+    if not network:
+        return spec
+    ranges = _ranges_in(network)
+    user = spec["process"]["user"]
+    highest = max(user["uid"], user["gid"], *user["additionalGids"])
+    if highest > _last_id(ranges):
+        raise ContainerFailed(
+            f"the ID {highest} is above {_last_id(ranges)}, the last one in this Pod's user namespace",
+            hint=f"delete the Pod: a new one has all IDs up to {IDS - 1}",
+        )
+    return {**spec, "linux": spec["linux"] | _id_settings(spec["linux"], ranges)}
+
+
+def _ranges_in(network: str) -> list[IdRange]:
+    try:
+        return ranges_of(Path(network))
+    except OSError as error:
+        raise ContainerFailed(f"network {network}: {error.strerror or error}", hint="check that the path exists") from error
+
+
+def _last_id(ranges: Sequence[IdRange]) -> int:
+    return sum(ids.size for ids in ranges) - 1
+
+
+def _id_settings(linux: Mapping[str, Any], ranges: Sequence[IdRange]) -> dict[str, Any]:
+    """Returns the fields of ``linux`` that depend on the ids. The kernel refuses a range of groups beyond the last one."""
+    mappings = [{"containerID": ids.inside, "hostID": ids.outside, "size": ids.size} for ids in ranges]
+    sysctl = dict(linux["sysctl"])
+    if _PING_GROUPS in sysctl:
+        bounds = sysctl[_PING_GROUPS].split()
+        sysctl[_PING_GROUPS] = " ".join(str(min(int(word), _last_id(ranges))) if word.isdecimal() else word for word in bounds)
+    return {"uidMappings": mappings, "gidMappings": mappings, "sysctl": sysctl}
 
 
 def root_outside(spec: Mapping[str, Any]) -> int:
@@ -138,7 +178,7 @@ def stage_mounts(spec: Mapping[str, Any], layers: Sequence[Any]) -> Sequence[Any
         for number, source in enumerate(staging.get("driver", ())):
             mount_unlocked(Path(source), _point_for(Path(source), home / f"driver-{number}"))
         for number, node in enumerate(staging.get("nodes", ())):
-            _make_node(node, home / f"node-{number}", root_id)
+            _make_node(node, home / f"node-{number}")
         if staging["network"]:
             _mount_owner(Path(staging["network"]), home / _OWNER)
         return [_mount_root(layer, home / "root", root_id) for layer in layers]
@@ -158,13 +198,9 @@ def clear(home: Path) -> None:
 
 
 def _mount_owner(network: Path, point: Path) -> None:
-    if (owner := owner_of(network)) is None:
-        raise OSError(0, "it belongs to the machine's root", str(network))
-    try:
+    with opened_owner(network) as owner:
         point.touch()
-        bind(Path(f"/proc/self/fd/{owner}"), point)
-    finally:
-        os.close(owner)
+        bind(owner, point)
 
 
 def _mount(source: Path, point: Path, *, mapped: bool = True) -> None:
@@ -179,10 +215,10 @@ def _point_for(source: Path, point: Path) -> Path:
     return point
 
 
-def _make_node(node: Mapping[str, Any], path: Path, root_id: int) -> None:
+def _make_node(node: Mapping[str, Any], path: Path) -> None:
     """Makes a device node with the container's ids. The machine's own would be closed to it, unless it is open to all."""
     os.mknod(path, NODE_TYPES[node["type"]], os.makedev(node["major"], node["minor"]))
-    os.chown(path, *(root_id + min(node[owner], IDS - 1) for owner in ("uid", "gid")))
+    os.chown(path, *(id_outside(min(node[owner], IDS - 1)) for owner in ("uid", "gid")))
     path.chmod(node["fileMode"])
 
 
@@ -206,5 +242,5 @@ def _chown_upper(upper: Path, root_id: int) -> None:
     """Shifts the owner of the upper layer's directory into the container's ids, unless that is done already."""
     stat = upper.stat()
     ids = (stat.st_uid, stat.st_gid)
-    if max(ids) < IDS:
+    if max(ids) < LOW_IDS:
         os.chown(upper, *(root_id + id for id in ids))

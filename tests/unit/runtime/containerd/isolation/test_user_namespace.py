@@ -9,7 +9,7 @@ import pytest
 from veil.runtime.containerd.isolation.user_namespace import root_outside, suits, with_user_namespace
 from veil.runtime.containerd.spec import User, runtime_spec
 from veil.runtime.devices import DeviceNode, Devices, DriverMount
-from veil.runtime.machine.userns import FIRST, IDS
+from veil.runtime.machine.userns import FIRST, IDS, LOW_IDS, id_outside
 from veil.runtime.ports import ContainerSpec, Mount
 
 PLAIN = ContainerSpec(id="a", image="i", command=("run",), stdout=Path("/o"), stderr=Path("/e"))
@@ -20,19 +20,15 @@ def build(**changes: Any) -> dict[str, Any]:
     return with_user_namespace(runtime_spec(replace(PLAIN, **changes), {}, User(), "/c/a"), HOME)
 
 
-@pytest.mark.parametrize(
-    ("user", "suited"),
-    [
-        (User(), True),
-        (User(IDS - 1, IDS - 1), True),
-        (User(IDS, 0), False),
-        (User(1, IDS), False),
-        (User(0, IDS), True),
-        (User(0, 0, (IDS,)), True),
-    ],
-)
-def test_no_image_makes_its_root_the_machines(user: User, suited: bool) -> None:
-    assert suits(PLAIN, user) is suited
+@pytest.mark.parametrize("user", [User(), User(IDS - 1, 0), User(1, LOW_IDS), User(1000, 0, (IDS - 1,))])
+@pytest.mark.parametrize("network", ["none", "/proc/0/ns/net"])
+def test_neither_an_id_nor_a_network_that_has_ended_leads_out(user: User, network: str) -> None:
+    assert suits(replace(PLAIN, guest=True, network=network), user)
+
+
+def test_low_ids_stay_where_they_were_released_and_high_ones_are_above_all_users() -> None:
+    assert (id_outside(0), id_outside(2**20 - 1)) == (2**30, 2**30 + 2**20 - 1)
+    assert 2**31 < id_outside(2**20) < id_outside(2**31 - 1) == 2**32 - 2
 
 
 def test_the_machines_own_network_is_for_its_root() -> None:
