@@ -12,6 +12,7 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
+from veil.bounded_dict import BoundedDict
 from veil.placement import reasons
 from veil.placement.gate.claims import ReplicaClaim, is_endorsed, is_listed, needs_endorsements, workload_of
 from veil.placement.local import Local
@@ -24,6 +25,9 @@ from veil.types import Digest, ObjectId, PeerId, ReplicaKey, Shard
 from veil.wire.placement.endorsements import Endorsements
 from veil.wire.placement.rounds import AnyBound, Bound, Countersigned, Decline, InstanceStatus, Renew, RenewReply
 from veil.wire.signed import Signed, open_signed
+
+RETIRED_MAX = 16_384
+"""How many retired replicas a coordinator remembers besides those that have not gone yet. A restart forgets them too."""
 
 
 @dataclass(slots=True)
@@ -60,7 +64,7 @@ class LeaseTable:
         self._leases: dict[ReplicaKey, Lease] = {}
         self._earlier: dict[ReplicaKey, dict[PeerId, Lease]] = {}
         """Holders of earlier appends that have not said yet that they have stopped."""
-        self._retired: set[ReplicaKey] = set()
+        self._retired = BoundedDict[ReplicaKey, None](RETIRED_MAX)
         """Replicas that are no longer wanted."""
         self._retiring: dict[ReplicaKey, None] = {}
         """The retired replicas that a node may still hold."""
@@ -272,17 +276,17 @@ class LeaseTable:
 
         This also applies to a replica that had gone before, because another coordinator's late report can bring its object back.
         """
-        self._retired.add(key)
+        self._retired[key] = None
         self._retiring[key] = None
         self.given_up.pop(key, None)
 
     def want(self, key: ReplicaKey) -> None:
-        self._retired.discard(key)
+        self._retired.pop(key, None)
         self._retiring.pop(key, None)
 
     def is_retired(self, key: ReplicaKey) -> bool:
         """True if the replica is no longer wanted: its renewals are not shown, or its Instance object would come back."""
-        return key in self._retired
+        return key in self._retired or key in self._retiring
 
     def retiring_keys(self) -> list[ReplicaKey]:
         """Returns retired replicas that have not gone yet."""
@@ -295,7 +299,7 @@ class LeaseTable:
     def staying_replicas(self, workload: AnchoredWorkload) -> set[int]:
         """Returns the numbers of the present template's replicas that a node holds and is to keep."""
         own = ((key, lease) for key, lease in self._leases.items() if key[:2] == (workload.object_id, workload.generation))
-        return {key.replica for key, lease in own if not lease.moving and key not in self._retired}
+        return {key.replica for key, lease in own if not lease.moving and not self.is_retired(key)}
 
     def status_to_show(self, renew: Renew) -> InstanceStatus:
         """Returns the holder's status. A replica that is to move and cannot be placed gets a reason, so that it is replaced."""
@@ -309,7 +313,7 @@ class LeaseTable:
 
     def _unwanted_reason(self, key: ReplicaKey) -> str:
         """Returns why no node is to hold ``key``; empty when one may. Its append is in this view, so its workload once was."""
-        if key in self._retired:
+        if self.is_retired(key):
             return reasons.RETIRED
         row = self.local.view.object(WORKLOAD, key.object_id)
         if row is None or row.deleting:

@@ -13,6 +13,7 @@ through the state channel does not act, or it would end replicas whose workloads
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 
+from veil.bounded_dict import BoundedDict
 from veil.placement.coordinator.roll_call import RollCall
 from veil.placement.effects import Effects
 from veil.placement.local import Local
@@ -20,6 +21,9 @@ from veil.placement.log.tails import LogTail
 from veil.store.rows import LogRow
 from veil.types import SHARDS, Digest, PeerId, Shard
 from veil.wire.placement.holdings import ShardEnd
+
+OWN_APPENDS_MAX = 4096
+"""How many of its appends a node remembers. An older one counts as another node's, as it does after a restart."""
 
 
 @dataclass(slots=True)
@@ -46,7 +50,7 @@ class Shards:
 
     def __init__(self, local: Local) -> None:
         self.local = local
-        self.own: dict[tuple[Shard, int], Digest] = {}
+        self.own = BoundedDict[tuple[Shard, int], Digest](OWN_APPENDS_MAX)
         self._tails = {Shard(number): LogTail(local.view, Shard(number)) for number in range(SHARDS)}
         self._watches = {Shard(number): ShardWatch() for number in range(SHARDS)}
         self._above: dict[Shard, tuple[PeerId, ...]] = {}

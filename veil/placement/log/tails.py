@@ -1,10 +1,14 @@
 """Tracks where the placement logs end, as this node's view has them, without reading them again each time."""
 
-from collections.abc import Callable
+from collections import deque
+from collections.abc import Callable, Iterator
 
 from veil.placement.ports import ClusterView
 from veil.store.rows import LogRow
 from veil.types import Shard
+
+ROWS_KEPT = 16
+"""How many rows of a shard stay in memory. After a reorg that replaces them all, the whole log counts as new."""
 
 
 class LogTail:
@@ -13,36 +17,39 @@ class LogTail:
     def __init__(self, view: ClusterView, shard: Shard) -> None:
         self._view = view
         self._shard = shard
-        self._rows: list[LogRow] = []
+        self._rows: deque[LogRow] = deque(maxlen=ROWS_KEPT)
 
     @property
     def sequence(self) -> int:
         """Returns the log's last sequence as of :meth:`advance`; 0 for none."""
         return self._rows[-1].sequence if self._rows else 0
 
-    def since(self, block: int) -> list[LogRow]:
-        """Returns rows in blocks from ``block`` on, newest first."""
-        rows = []
-        for row in reversed(self._rows):
+    def since(self, block: int) -> Iterator[LogRow]:
+        """Yields rows in blocks from ``block`` on, newest first."""
+        for row in filter(None, map(self._row_at, range(self.sequence, 0, -1))):
             if row.block < block:
-                break
-            rows.append(row)
-        return rows
+                return
+            yield row
 
     def after(self, sequence: int) -> list[LogRow]:
         """Returns rows with a higher sequence, oldest first."""
-        return self._rows[sequence:] if sequence >= 0 else list(self._rows)
+        return list(filter(None, map(self._row_at, range(max(sequence, 0) + 1, self.sequence + 1))))
+
+    def _row_at(self, sequence: int) -> LogRow | None:
+        index = sequence - self._rows[0].sequence
+        return self._rows[index] if index >= 0 else self._view.log_at(self._shard, sequence)
 
     def advance(self) -> list[LogRow]:
         """Returns the rows that are new since the last call, oldest first.
 
         After a reorg these include rows that replace others.
         """
-        if not self._rows and self._view.log_at(self._shard, 1) is not None:
-            self._rows = list(self._view.log(self._shard))
-            return list(self._rows)
         while self._rows and self._view.log_at(self._shard, self._rows[-1].sequence) != self._rows[-1]:
             self._rows.pop()
+        if not self._rows and self._view.log_at(self._shard, 1) is not None:
+            rows = self._view.log(self._shard)
+            self._rows.extend(rows)
+            return rows
         new = []
         while (row := self._view.log_at(self._shard, self.sequence + 1)) is not None:
             self._rows.append(row)

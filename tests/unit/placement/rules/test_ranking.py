@@ -4,7 +4,7 @@ import random
 
 from tests.unit.placement.simulator.doubles import StaticView, node_row
 from veil.placement.coordinator.shards import Shards
-from veil.placement.log.tails import LogTail
+from veil.placement.log.tails import ROWS_KEPT, LogTail
 from veil.placement.rules.ranking import Ranking, order, shard_of
 from veil.types import SHARDS
 
@@ -53,6 +53,21 @@ def test_a_tail_follows_appends_and_reorgs(table):
     assert [row.root for row in tail.advance()] == [b"c" * 32]
     assert [row.sequence for row in tail.since(253)] == [2]
     assert [row.sequence for row in tail.after(1)] == [2]
+
+
+def test_a_tail_keeps_few_rows_and_still_gives_all_and_survives_a_deeper_reorg(table):
+    tail = LogTail(table.view, 1)
+    sequences = list(range(1, 3 * ROWS_KEPT))
+    for sequence in sequences:
+        table.view.append(1, sequence, b"a" * 32, block=sequence)
+        tail.advance()
+    assert len(tail._rows) == ROWS_KEPT
+    assert [row.sequence for row in tail.after(2)] == sequences[2:]
+    assert [row.sequence for row in tail.since(3)] == sequences[:1:-1]
+    for sequence in sequences[1:]:
+        del table.view.logs[1][sequence]
+    table.view.append(1, 2, b"b" * 32, block=99)
+    assert (tail.advance()[-1].root, tail.sequence) == (b"b" * 32, 2)
 
 
 def shards_of(table, number):
