@@ -42,7 +42,7 @@ from veil.types import LABEL_WORKLOAD, SHARDS, Address, ClusterId, Digest, Epoch
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.needs import ContainerResources
 from veil.wire.nodes import NodeInfo
-from veil.wire.objects import KINDS, Body, DemandEnvelope, Envelope, Resources, demand_id, namespace_id, object_id
+from veil.wire.objects import KINDS, Body, Demand, DemandEnvelope, Envelope, Resources, demand_id, namespace_id, object_id
 from veil.wire.peers.services import ServicePortReply, ServicesPatch, ServicesQuestion
 from veil.wire.peers.status import STATUS, StatusAcks, StatusBatch, StatusDetails, StatusRecord
 from veil.wire.placement.holdings import HoldingsAnswer, HoldingsQuestion
@@ -201,7 +201,8 @@ class MadeUpCluster:
         parts = {"body": self._keep(encode(Body(spec={"template": TEMPLATE})))}
         parts["resources"] = self._seal(of, "resources", encode(FIGURES))
         envelope = Envelope(kind="Workload", namespace=NAMESPACE, name=name, uid=of[16:], replicas=replicas, **parts)  # type: ignore[arg-type]
-        demand = encode(DemandEnvelope(object_id=of, epoch=EPOCH, resources=envelope.resources, demand=self._keep(of)))
+        ciphertext = encode(Demand(object_id=of, epoch=EPOCH, resources=envelope.resources, vector=of))
+        demand = encode(DemandEnvelope(object_id=of, epoch=EPOCH, resources=envelope.resources, demand=self._keep(ciphertext)))
         same: dict[str, Any] = {"salt": of, "object_id": of, "generation": 1, "round": of[16:], "epoch": EPOCH, "transcript": of}
         first, shard = len(self.bounds), shard_of(of)
         leaves = [Leaf(replica=at, peer=peers[(first + at) % len(peers)], checked=True, **same) for at in range(replicas)]

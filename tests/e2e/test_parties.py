@@ -10,6 +10,7 @@ import json
 import stat
 from collections import Counter
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -73,8 +74,9 @@ def files(cluster: Cluster, name: str) -> dict[Path, bytes]:
     directory = Path(cluster.members[name]["directory"])
     found = {}
     for path in directory.rglob("*"):
-        if path.is_file() and "containerd" not in path.parts and path.stat().st_size < 64_000_000:
-            found[path] = read(path)
+        with suppress(FileNotFoundError):  # the node sweeps its contents
+            if path.is_file() and "containerd" not in path.parts and path.stat().st_size < 64_000_000:
+                found[path] = read(path)
     return found
 
 

@@ -47,7 +47,10 @@ def shared(cluster: Cluster) -> dict[Path, bytes]:
     for node in cluster.members.values():
         directory = Path(node["directory"])
         files += [directory / "capture.bin", *directory.glob("*.log")]
-        files += (path for path in (directory / "blobs").rglob("*") if path.is_file() and path.stat().st_size < 4_000_000)
+        for path in (directory / "blobs").rglob("*"):
+            with suppress(FileNotFoundError):
+                if path.is_file() and path.stat().st_size < 4_000_000:
+                    files.append(path)
     found = {cluster.directory / "chain": stored_bytes(cluster.directory)}
     for file in files:
         with suppress(FileNotFoundError):

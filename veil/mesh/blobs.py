@@ -8,6 +8,7 @@ waits for the disk.
 import fcntl
 import hashlib
 import os
+import re
 import tempfile
 import time
 from collections.abc import Iterator
@@ -17,11 +18,15 @@ from typing import IO
 
 from veil.errors import DigestMismatch, LimitExceeded, NotFound
 from veil.mesh.ports import BLOB_MAX_BYTES
-from veil.types import Digest
+from veil.types import Digest, PeerId
 from veil.wire.codec import sha256
 
 _UNFINISHED = ".part-"
 _BEGUN = ".fetch-"
+_HEX_NAME = re.compile("[0-9a-f]{64}")
+
+PUSHED_BY = "by"
+"""This folder records which peer pushed which content (:mod:`veil.mesh.meshd.quota`)."""
 
 BEGUN_KEPT_S = 86_400
 """How long a partly fetched content is kept, so that a later fetch can resume it."""
@@ -63,6 +68,13 @@ class Receiving:
             self._durable_bytes = self.size_bytes
 
 
+def pushed_files(directory: Path) -> Iterator[tuple[PeerId, os.stat_result]]:
+    """Yields each content of the store in ``directory`` that counts against a peer's quota. It writes nothing."""
+    for marker in directory.glob(f"{PUSHED_BY}/*/*"):
+        with suppress(FileNotFoundError):
+            yield PeerId(bytes.fromhex(marker.parent.name)), (directory / marker.name).stat()
+
+
 class BlobStore:
     """Stores the blobs of one node as files."""
 
@@ -71,9 +83,11 @@ class BlobStore:
         self.directory = directory
 
     def put(self, content: bytes) -> Digest:
-        """Keeps ``content``. Raises LimitExceeded."""
+        """Keeps ``content``, which counts as stored now even if it was here. Raises LimitExceeded."""
         digest = sha256(content)
-        if not self.has(digest):
+        try:
+            os.utime(self.path(digest))
+        except (FileNotFoundError, PermissionError):
             with self.receive(digest) as receiving:
                 receiving.write(content)
         return digest
@@ -142,8 +156,25 @@ class BlobStore:
         except FileNotFoundError as error:
             raise NotFound(f"blob {digest.hex()} is not kept here") from error
 
+    def digests(self) -> Iterator[Digest]:
+        """Yields the digest of each content here."""
+        with os.scandir(self.directory) as entries:
+            for entry in entries:
+                if _HEX_NAME.fullmatch(entry.name):
+                    yield Digest(bytes.fromhex(entry.name))
+
+    def stored_s(self, digest: Digest) -> float | None:
+        """Returns when the content was last put or received, in Unix seconds; None if the disk does not say."""
+        try:
+            return self.path(digest).stat().st_mtime
+        except OSError:
+            return None
+
     def drop(self, digest: Digest) -> None:
+        """Removes a content, and the records of the peers that pushed it."""
         self.path(digest).unlink(missing_ok=True)
+        for folder in self.directory.glob(f"{PUSHED_BY}/*"):
+            (folder / digest.hex()).unlink(missing_ok=True)
 
     def sweep(self) -> None:
         """Removes what a killed process left unfinished. While a command or the node writes, that waits for the next sweep."""

@@ -32,6 +32,7 @@ from veil.node.peers.down_marks import CHECK_S as MARKS_S
 from veil.node.peers.services import PERIOD_S as DIRECTORY_S
 from veil.node.peers.viewing import VIEW_S
 from veil.node.peers.words import WORDS_S
+from veil.objects.sweep import SWEEP_S
 from veil.processes import memory
 from veil.services.supervisor import PERIOD_S as SERVICES_S
 from veil.wire.claims import opened_size
@@ -99,6 +100,7 @@ class Duties:
             Periodic("memory at rest", memory.TrimAtRest().look, memory.REST_S),
             Periodic("old transcripts", self._prune_transcripts, PRUNE_S),
             Periodic("data of deleted claims", self._prune_claims, PRUNE_S, removes=True),
+            Periodic("unnamed contents", upkeep.sweep.sync, PRUNE_S if parts.base.small else SWEEP_S, removes=True),
             Periodic("unused name keys", parts.state.name_keys.sweep, PRUNE_S, removes=True),
             once_caught_up("keys of retired epochs", parts.keys.retired.sync, PRUNE_S),
             Periodic("spent sealing keys", parts.keys.spent_keys.sync, PRUNE_S),

@@ -12,7 +12,6 @@ from veil.manifest.schemas import ANCHORED_KINDS
 from veil.manifest.values.conditions import conditions_of, find_condition, new_condition
 from veil.mesh.ports import Mesh
 from veil.objects.copies import Copies
-from veil.objects.outdated import OutdatedContents
 from veil.store.envelopes import demand_in, envelope_of
 from veil.store.names import find_stored
 from veil.store.objects import ObjectStore
@@ -27,7 +26,7 @@ KEPT = "CopiesKept"
 
 
 class Replication:
-    """Makes missing copies where this node is the acting home node, reports if it cannot, and drops outdated contents."""
+    """Makes missing copies where this node is the acting home node, and reports if it cannot."""
 
     def __init__(
         self,
@@ -45,7 +44,6 @@ class Replication:
         self._copies = copies
         self._acting = acting
         self._clock = clock
-        self._outdated = OutdatedContents(mesh, projection, clock)
 
     async def sync(self) -> None:
         """Checks the copies of every object in the namespaces for which this node is the acting home node."""
@@ -66,7 +64,6 @@ class Replication:
             if envelope.kind == "Workload":
                 self._set_condition(envelope, complete)
         self._copies.forget(but=all_digests)
-        await self._outdated.sync()
 
     def _digests(self, row: ObjectRow, envelope: Envelope, epochs: Iterable[Epoch]) -> set[Digest]:
         digests = [

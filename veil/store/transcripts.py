@@ -8,6 +8,7 @@ Its partial decryptions reveal only the decision, which the coordinator and the 
 it lies in the same directory.
 """
 
+import asyncio
 import logging
 import os
 from collections import OrderedDict
@@ -21,9 +22,9 @@ from typing import Literal, NamedTuple, TypeVar
 from veil.durable import replacing
 from veil.errors import DigestMismatch, LimitExceeded, StorageUnavailable, WireInvalid
 from veil.types import DIGEST_BYTES, Clock, Digest, RoundId
-from veil.wire.codec import Message, decode, encode, sha256
+from veil.wire.codec import Message, decode, decode_one_of, encode, sha256
 from veil.wire.placement.marks import MarkTranscript
-from veil.wire.placement.rounds import AnyBound, Bound, Countersigned, Transcript
+from veil.wire.placement.rounds import AnyBound, Bound, Countersigned, DrawnOpen, Open, Transcript
 from veil.wire.policy import ClusterPolicy
 from veil.wire.signed import Signed
 
@@ -45,6 +46,8 @@ M = TypeVar("M", bound=Message)
 class _KeptFile(NamedTuple):
     size_bytes: int
     at_s: float
+    demand: bytes | None = None
+    """The demand that a member's transcript names; None until it was read, and empty for a damaged file."""
 
 
 class Transcripts:
@@ -97,6 +100,17 @@ class Transcripts:
     def find(self, round: RoundId, role: Role) -> Transcript | None:
         """Returns a transcript; None if it was never stored, or has been removed. Raises DigestMismatch for a damaged file."""
         return self._read(_name(round, role), _transcript_in)
+
+    async def demands(self) -> set[Digest]:
+        """Returns the demands of the rounds that this node can evaluate again. Raises StorageUnavailable."""
+        for name in list(self._files):
+            if name.endswith(".member") and name in self._files and self._files[name].demand is None:
+                opened = None
+                with suppress(DigestMismatch):  # an audit reports it
+                    opened = self._read(name, _opening_in)
+                self._files[name] = self._files[name]._replace(demand=opened.demand if opened else b"")
+                await asyncio.sleep(0)
+        return {Digest(file.demand) for file in self._files.values() if file.demand}
 
     def keep_takeover(self, round: RoundId, takeover: Signed) -> None:
         """Stores a round's signed takeover. Raises StorageUnavailable."""
@@ -196,6 +210,10 @@ def _transcript_in(data: bytes) -> Transcript:
         return decode(data, MarkTranscript)
     except WireInvalid:
         return decode(data, Transcript)
+
+
+def _opening_in(data: bytes) -> Open:
+    return decode_one_of(_transcript_in(data).open.body, Open, DrawnOpen)
 
 
 def _on_disk(size_bytes: int) -> int:

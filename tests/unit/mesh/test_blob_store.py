@@ -1,6 +1,7 @@
 """A file under a digest's name is whole, or it is not there."""
 
 import contextlib
+import os
 
 import pytest
 
@@ -108,3 +109,12 @@ def test_a_starting_node_leaves_what_a_command_is_writing(tmp_path) -> None:
         receiving.write(b"keys")
         node.sweep()
     assert node.read(digest) == b"keys"
+
+
+def test_a_content_that_is_put_again_counts_as_new(tmp_path):
+    store = BlobStore(tmp_path)
+    digest = store.put(b"again")
+    os.utime(store.path(digest), (1, 1))
+    assert store.stored_s(digest) == 1
+    store.put(b"again")
+    assert store.stored_s(digest) not in (None, 1)

@@ -1,20 +1,20 @@
 """Objects in the form that their cluster reads: the change of form, annexes, and the fields of later versions."""
 
+from pathlib import Path
 from typing import Any
-from unittest.mock import Mock
 
 import cbor2
 import pytest
 from msgspec.structs import replace
 
 from tests.doubles.api import a_workload
+from tests.unit.objects.sweeping import Sweeps
 from tests.unit.objects.world import EPOCH, HELLO, Node, World, cluster, envelope_of, valid
 from veil.errors import InvalidInput, ManifestInvalid, MeshUnavailable, WireInvalid
 from veil.identity import Identity
 from veil.manifest.withheld import withheld_from
 from veil.objects.canonical import Admitted
 from veil.objects.contents import Contents
-from veil.objects.outdated import KEPT_S, OutdatedContents
 from veil.objects.reader import ChainReader
 from veil.objects.replication import Replication
 from veil.store.rows import ObjectRow
@@ -136,11 +136,11 @@ async def test_long_places_reach_the_status_and_placement_on_every_node() -> Non
             assert node.projection.with_annex(envelope_of(node)).steering.place(39) == places[39]
 
 
-async def test_an_annex_is_copied_stays_while_its_lists_do_and_is_dropped_later() -> None:
+async def test_an_annex_is_copied_stays_while_its_lists_do_and_is_dropped_later(tmp_path: Path) -> None:
     async with cluster() as world:
         await raise_least_version(world)
-        node, clock = world.first, Mock(**{"monotonic_s.return_value": 0.0})
-        outdated = [OutdatedContents(one.mesh, one.projection, clock) for one in world.nodes]
+        node = world.first
+        sweeps = Sweeps(world, tmp_path)
         live = await node.writer.apply(valid(database(SIXTEEN)), None)
         first = Digest(envelope_of(node).annex)
         assert [first in one.mesh.blobs for one in world.nodes] == [True] * 3
@@ -150,9 +150,7 @@ async def test_an_annex_is_copied_stays_while_its_lists_do_and_is_dropped_later(
         assert envelope_of(node).annex == b""
         await node.writer.apply(valid(database(SIXTEEN)), live)
         await world.settle()
-        clock.monotonic_s.return_value = KEPT_S
-        for one in outdated:
-            await one.sync()
+        await sweeps.run()
         assert [(first in one.mesh.blobs, envelope_of(node).annex in one.mesh.blobs) for one in world.nodes] == [
             (False, True)
         ] * 3

@@ -18,7 +18,7 @@ import psutil
 from veil.chain.endpoints import finality
 from veil.chain.endpoints.rpc import Call, Header, Rpc, RpcAnswer
 from veil.chain.events.first_block import check_first_block
-from veil.cli.diagnosis import cluster_checks, route_checks, view_checks
+from veil.cli.diagnosis import cluster_checks, quota_checks, route_checks, view_checks
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.errors import ChainUnavailable, ConfigInvalid, VeilError
 from veil.fhe.evaluation import installed
@@ -59,6 +59,7 @@ def findings(directory: Path, now_s: float) -> Iterator[CheckResult]:
         yield CheckResult("settings", Level.OK, f"{directory}: node {settings.name}")
     yield from _keys(settings)
     yield from _check_journal(settings)
+    yield quota_checks.finding(settings, now_s)
     yield from asyncio.run(_chain(settings, now_s))
     yield from runtime_findings(settings)
     yield from view_checks.findings(settings)

@@ -7,7 +7,7 @@ content that was dropped stops counting without any notice.
 import shutil
 
 from veil.errors import LimitExceeded
-from veil.mesh.blobs import BlobStore
+from veil.mesh.blobs import PUSHED_BY, BlobStore
 from veil.settings.groups import MeshLimits
 from veil.types import Digest, PeerId
 
@@ -20,7 +20,7 @@ class Quota:
         self._peer_max_bytes = peer_max_bytes
         self._max_bytes = max_bytes
         self._free_min_bytes = free_min_bytes
-        self._directory = store.directory / "by"
+        self._directory = store.directory / PUSHED_BY
         self._directory.mkdir(exist_ok=True, mode=0o700)
         self._used: dict[PeerId, int] = {PeerId(bytes.fromhex(path.name)): 0 for path in self._directory.iterdir()}
         self._reserved: dict[tuple[PeerId, Digest], int] = {}

@@ -9,6 +9,7 @@ from msgspec import structs
 from veil.channel.channel import Channel, ChannelChain
 from veil.channel.contract import ChannelContract
 from veil.manifest.references import Objects
+from veil.mesh.blobs import BlobStore
 from veil.mesh.places import node_at
 from veil.node.channel import ChannelSwitch
 from veil.node.child_logs import CONTROLLERS_LOG
@@ -29,6 +30,7 @@ from veil.objects.claims.writer import ClaimWriter
 from veil.objects.metadata.resealing import NotesResealing
 from veil.objects.replication import Replication
 from veil.objects.resealing import Resealing
+from veil.objects.sweep import ContentSweep, SweepContext
 from veil.objects.writer import ChainWriter, WriterLookups
 from veil.store.projection import Projection
 from veil.types import Address, Obj
@@ -45,6 +47,7 @@ class Upkeep:
     writer: ChainWriter
     controllers: ControllersChild
     replication: Replication
+    sweep: ContentSweep
     resealing: Resealing
     notes: NotesResealing
     endings: Endings
@@ -87,6 +90,7 @@ def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
         replication=Replication(
             mesh=mesh, projection=projection, store=store, copies=writer.copies, acting=acting, clock=base.clock
         ),
+        sweep=_sweep(base, state, work),
         resealing=Resealing(
             mesh=mesh, projection=projection, store=store, contents=state.contents, acting=acting, apply=writer.apply
         ),
@@ -120,6 +124,16 @@ def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
         replica_counts=replica_counts,
         membership=_membership(base, state, keys, work, later_parts),
     )
+
+
+def _sweep(base: Foundation, state: ClusterState, work: Execution) -> ContentSweep:
+    context = SweepContext(
+        peer=base.identity.peer_id,
+        stands=lambda: state.follower.standstill is not None,
+        finality=lambda: state.view.policy().finality or base.settings.finality,
+        audited=work.transcripts.demands,
+    )
+    return ContentSweep(BlobStore(base.settings.directory / "blobs"), state.projection, base.clock, context)
 
 
 async def _is_cronjob_gone(projection: Projection, channel: ChannelSwitch, namespace: str, name: str) -> bool:

@@ -125,7 +125,7 @@ class NameKeys:
                     await self._drop_copies(kept)
 
     async def _drop_copies(self, kept: KeptKey) -> None:
-        """Drops the key's sealed copies, which :mod:`veil.objects.outdated` may have forgotten in a restart.
+        """Drops the key's sealed copies with the key, even if :mod:`veil.objects.sweep` would still wait.
 
         It drops only what the key opens, because an owner may have named another owner's content.
         """

@@ -454,6 +454,7 @@ async def test_doctor_of_a_node_that_does_not_answer_still_looks_at_its_director
         "settings": "ok",
         "keys": "ok",
         "journal": "ok",
+        "contents": "ok",
         "chain": "fail",
         "runtime": "fail",
         "routes": "ok",

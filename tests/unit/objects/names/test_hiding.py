@@ -1,6 +1,7 @@
 """Nodes with a right see names and labels. The chain and all other nodes have aliases."""
 
 import asyncio
+from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
@@ -8,6 +9,7 @@ from msgspec.structs import replace
 from tests.doubles.clocks import LoopClock
 from tests.unit.node.records.home import YOU, Home, claim, deployment, statefulset
 from tests.unit.objects.names.members import SPACE, Members, labelled, names
+from tests.unit.objects.sweeping import Sweeps
 from veil.api.ports import Caller
 from veil.api.targets import Options, parse_target
 from veil.chain.events.projector import follow
@@ -21,7 +23,6 @@ from veil.node.peers.names import KnownNames
 from veil.objects.contents import Contents
 from veil.objects.metadata.sharing import with_steering
 from veil.objects.names.sealed_name import seal_name
-from veil.objects.outdated import KEPT_S, OutdatedContents
 from veil.rollout.instance import new_instance
 from veil.services.policies import passes, policies_of
 from veil.store.names import object_of
@@ -175,17 +176,16 @@ async def test_the_choice_is_made_once_and_needs_the_least_version(members: Memb
     assert names(members.stranger) == ["okapi"]
 
 
-async def test_members_drop_a_deleted_object_s_sealed_name(members: Members) -> None:
+async def test_members_drop_a_deleted_object_s_sealed_name(members: Members, tmp_path: Path) -> None:
     await members.home.apply(SCAN)
     await members.sync()
-    nodes, digest = members.world.nodes, only_workload(members).steering.sealed_name
-    sweepers = [OutdatedContents(node.mesh, node.projection, LoopClock()) for node in nodes]
-    await members.home.pass_time(1)
+    digest = only_workload(members).steering.sealed_name
+    sweeps = Sweeps(members.world, tmp_path)
+    await sweeps.run()
+    assert sweeps.copies(digest)
     await members.home.delete("Deployment", "okapi")
-    for waited_s, is_kept in ((0, True), (KEPT_S + 1, False)):
-        await asyncio.sleep(waited_s)
-        await asyncio.gather(*(sweeper.sync() for sweeper in sweepers))
-        assert any(digest in node.mesh.blobs for node in nodes) == is_kept
+    await sweeps.run()
+    assert not sweeps.copies(digest)
 
 
 async def test_hosts_get_only_the_names_that_their_guests_can_look_up(members: Members) -> None:

@@ -1,12 +1,12 @@
 """A coordinator's memory of earlier replicas and appends has a bound."""
 
-from veil.placement.coordinator.leases import RETIRED_MAX, Leases
+from veil.placement.coordinator.leases import RETIRED_MAX, LeaseTable
 from veil.placement.coordinator.shards import OWN_APPENDS_MAX, Shards
 from veil.types import ReplicaKey
 
 
 def test_the_oldest_retired_replica_is_forgotten_only_once_it_has_gone(table):
-    leases = Leases(table.local(0))
+    leases = LeaseTable(table.local(0))
     keys = [ReplicaKey(bytes(32), generation, 0) for generation in range(RETIRED_MAX + 2)]
     for key in keys:
         leases.retire(key)

@@ -29,6 +29,7 @@ BY_ABSENCE = {
     "pods/instances/claims.py": "data of deleted claims",
     "objects/names/keys.py": "unused name keys",
     "node/backups/leftovers.py": "leftovers of backups",
+    "objects/sweep.py": "unnamed contents",
     "node/homes/keeper.py": "kept names",
     "node/homes/keys.py": "unused home keys",
     "node/updates/keeper.py": "kept keys",
@@ -39,11 +40,11 @@ OTHERS = {
     "it carries out a caller's deletion": "channel/standby.py channel/writing.py node/channel.py objects/writer.py "
     "objects/claims/writer.py",
     "it needs the record of a deletion or retirement": "channel/settling.py node/owners/collector.py node/epochs/retired.py "
-    "node/records/claim_endings.py node/epochs/spent_keys.py objects/outdated.py",
+    "node/records/claim_endings.py node/epochs/spent_keys.py",
     "it asks for a complete view before such a deletion": "node/records/endings.py",
     "it needs the ledgers, and the replica's append": "placement/committee/single_runs.py",
     "only the chain has namespaces and epochs, and the node has read it": "access/role_book.py node/renewal/seat.py",
-    "it follows the node's own bindings": "node/instances/updated_objects.py placement/winner/holdings.py pods/instances/agent.py",
+    "it follows the node's bindings": "node/instances/updated_objects.py placement/winner/holdings.py pods/instances/agent.py",
     "a home node makes it again": "objects/demands.py node/place_pools/capability.py",
     "it writes the view": "chain/events/projector.py store/projection.py store/writer.py",
     "it forgets only in memory": "node/tasks/records.py objects/replication.py placement/committee/member.py "
