@@ -11,6 +11,7 @@ from contextlib import AbstractContextManager, AsyncExitStack, asynccontextmanag
 from pathlib import Path
 
 import psutil
+from msgspec.structs import replace
 
 from bench.mesh.wires import Wire
 from veil.chain.client import RegistryChain
@@ -23,11 +24,14 @@ from veil.errors import ChainUnavailable
 from veil.identity import Identity
 from veil.members_chain.files import ChainFiles
 from veil.members_chain.founding import make_genesis, prepare
+from veil.members_chain.programs.comet import CometClient
+from veil.members_chain.programs.comet_setup import comet_id
 from veil.members_chain.programs.geth import GethClient
 from veil.members_chain.programs.install import FOLDERS, PINNED
 from veil.members_chain.rules.genesis import Genesis
 from veil.members_chain.status import ChainStatus, chain_status
 from veil.types import Generation
+from veil.wire.compatibility import OWN_CHAIN_KEYS
 from veil.wire.objects import KINDS, object_id
 from veil.wire.policy import NEW_CLUSTER, ClusterPolicy
 
@@ -101,6 +105,11 @@ class MemberMachine:
             await asyncio.sleep(0.5)
         raise AssertionError(f"{self.name} did not get there:\n{self.log.read_text()[-3000:]}")
 
+    async def shares_its_key(self) -> bool:
+        """True if the running CometBFT has the peer key."""
+        status = await CometClient(self.files.comet_socket).call("status")
+        return bool(status["node_info"]["id"] == comet_id(self.identity.peer_id))
+
     async def has_gas(self) -> bool:
         return (await self.geth.account(bytes.fromhex(self.signer.address[2:]))).gwei > 0
 
@@ -151,6 +160,9 @@ class MemberMachines:
         """Starts all machines. Those that are ``waiting`` know only the first, and are no members yet."""
         deployer = LocalSigner.generate()
         genesis = make_genesis(first.directory, "test", registry_address(deployer.address), [deployer.address])
+        if not OWN_CHAIN_KEYS.is_in(policy.least_version):  # as an earlier release founded it
+            genesis = replace(genesis, has_own_keys=False)
+            first.files.genesis.unlink()
         first.begin(genesis)
         await first.until(lambda status: status.height)
         for machine in waiting:

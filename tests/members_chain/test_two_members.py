@@ -1,9 +1,11 @@
 """A second machine gets no block until it is admitted, validates, outlives a crash of both, and is cut off once expelled."""
 
+import base64
 import json
 import os
 import subprocess
 import time
+from contextlib import suppress
 from pathlib import Path
 from unittest.mock import patch
 
@@ -64,6 +66,9 @@ async def test_the_chain_follows_the_registry(tmp_path: Path, veil_chain) -> Non
         for machine in (alpha, witness):
             await machine.until(lambda _, log=machine.log: log.read_text().count("ready to sign") > 1)
         await alpha.write("after-a-crash")
+        for machine in (alpha, witness):
+            assert not await machine.shares_its_key()
+            assert "holds this node's key" not in machine.log.read_text()
         await level(alpha, witness)
 
         await alpha.council.expel(witness.signer.address)
@@ -87,6 +92,12 @@ def _check_the_programs_user(machine: MemberMachine) -> None:
     assert may("cat data/geth/config.toml")
     for script in ("cat ../operator.key", "cat ../peer.key", f"ls /proc/{service.pid}/root/", "touch genesis", "touch new"):
         assert not may(script), script
+    seed = machine.identity.seed.reveal()
+    secrets = (seed, seed.hex().encode(), base64.b64encode(seed)[:40], (machine.directory / "operator.key").read_bytes().strip())
+    for path in filter(Path.is_file, machine.files.root.rglob("*")):
+        with suppress(FileNotFoundError):
+            content = path.read_bytes()
+            assert not any(secret in content for secret in secrets), path
     for program in programs:
         assert "CapPrm:\t0000000000000000" in Path(f"/proc/{program.pid}/status").read_text()
 

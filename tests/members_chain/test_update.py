@@ -1,4 +1,4 @@
-"""A chain that release 0.8.0 began goes on while its machines are updated one by one."""
+"""A chain that an earlier release began goes on while its machines are updated one by one."""
 
 import asyncio
 import shutil
@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from bench.chain.member_machines import MemberMachine, level, member_machines
 from tests.upgrade.released import check_out
+from veil.chain.organisations.requests import JoinKind
 from veil.members_chain.programs.user import runs_as_root
 from veil.members_chain.status import OLD_SERVICE, UPDATE_HINT
 from veil.wire.policy import NEW_CLUSTER, write_policy
@@ -62,7 +63,46 @@ async def test_both_releases_validate_and_remove_alike(tmp_path: Path, veil_chai
 
         await update(beta)
         for machine in (alpha, beta):
-            await machine.council.vote(machine.council.registry_call("setClusterPolicy", write_policy(NEW_CLUSTER)))
+            await machine.council.vote(
+                machine.council.registry_call("setClusterPolicy", write_policy(replace(NEW_CLUSTER, least_version=(0, 9, 0))))
+            )
         for machine in (beta, alpha):
             await veil_chain(machine, "recover", tmp_path / "member.json", "--without", "gamma")
         await beta.until(lambda status: status.barred == ("gamma",))
+
+
+@pytest.mark.timeout(600)
+async def test_cometbft_loses_the_peer_key_with_the_vote(tmp_path: Path) -> None:
+    async def restart(machine: MemberMachine) -> None:
+        await machine.stop()
+        machine.source = None
+        machine.log.unlink()
+        machine.start()
+        await machine.until(lambda status: "ready to sign" in machine.log.read_text() and len(status.validators) == 3)
+
+    async with member_machines(tmp_path) as cluster:
+        alpha, beta, gamma = machines = [await cluster.add(name) for name in ("alpha", "beta", "gamma")]
+        alpha.source = beta.source = gamma.source = check_out("0.9.0", tmp_path)
+        await cluster.three(machines, replace(NEW_CLUSTER, least_version=(0, 9, 0)))
+        for machine in machines:
+            await restart(machine)
+            await alpha.write(f"with-{machine.name}")
+            await level(*machines)
+            assert await machine.shares_its_key()
+
+        await gamma.stop()  # it misses the vote
+        for machine in (alpha, beta):
+            await machine.council.vote(machine.council.registry_call("setClusterPolicy", write_policy(NEW_CLUSTER)))
+        for machine in (alpha, beta):
+            await machine.until(lambda _, files=machine.files: files.own_keys.exists())
+        gamma.start()
+        await gamma.until(lambda status: gamma.files.own_keys.exists() and len(status.validators) == 3)
+        await alpha.write("with-own-keys")
+
+        witness = await cluster.add("witness")
+        witness.begin(alpha.files.read_genesis(), alpha)
+        await cluster.admit(witness, alpha, beta, kind=JoinKind.WITNESS)
+        await witness.until(lambda status: (len(status.validators), status.peers) == (4, 3))
+        assert "holds this node's key" not in witness.log.read_text()
+        for machine in (*machines, witness):
+            assert not await machine.shares_its_key()

@@ -5,7 +5,7 @@ After a recovery, CometBFT's first heights repeat all older blocks. A new member
 
 import asyncio
 import logging
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 import msgspec
 
@@ -47,7 +47,14 @@ class ChainApplication:
     """geth's newest block, once CometBFT has asked where to resume."""
 
     def __init__(
-        self, files: ChainFiles, genesis: Genesis, geth: GethClient, carrier: TransactionCarrier, clock: Clock, pace: BlockPace
+        self,
+        files: ChainFiles,
+        genesis: Genesis,
+        geth: GethClient,
+        carrier: TransactionCarrier,
+        clock: Clock,
+        pace: BlockPace,
+        machine_of: Callable[[str], str],
     ) -> None:
         self._files = files
         self._genesis = genesis
@@ -55,6 +62,7 @@ class ChainApplication:
         self._carrier = carrier
         self._clock = clock
         self._pace = pace
+        self._machine_of = machine_of
         self._applied_s = clock.monotonic_s()
         self._history = MembershipHistory(files, genesis)
         self._registry = RegistryReader(geth, genesis.registry)
@@ -72,7 +80,7 @@ class ChainApplication:
 
     @property
     def member_ids(self) -> set[str]:
-        """Returns CometBFT's ids of the members' machines. One that has left stays for as long as the chain may need its vote."""
+        """Returns CometBFT's ids of the members' peer keys. One that has left stays while the chain may need its vote."""
         recent = range(self.head.number - TAKES_BLOCKS - 1, self.head.number + 1)
         return set(map(comet_id, {peer for number in recent for peer in self._history.after(number).peers}))
 
@@ -86,7 +94,11 @@ class ChainApplication:
         return key in self._history.after(self.head.number - TAKES_BLOCKS).removed
 
     def admits(self, peer: str) -> bool:
-        return peer in self.member_ids or peer in self._files.read_peers()
+        return self.admits_machine(self._machine_of(peer))
+
+    def admits_machine(self, machine: str) -> bool:
+        """True for the id of a member's peer key. CometBFT's own key does not count, so it can introduce no further one."""
+        return machine in self.member_ids or machine in self._files.read_peers()
 
     async def resume(self) -> tuple[int, bytes]:
         """Has CometBFT replay geth's newest block: a crash may have come before its membership was stored, here or there."""

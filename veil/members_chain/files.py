@@ -44,6 +44,8 @@ class ChainFiles:
         self.address = self.root / "address.json"
         self.peers = self.root / "peers.json"
         self.validator_key = self.root / "validator.key"
+        self.own_keys = self.root / "own-keys"
+        """On a chain that an earlier release began, this file exists once CometBFT does without the peer key."""
         self.restored = self.root / "restored"
         """This file exists from a restore until the machine has caught up with the others.
 
@@ -88,7 +90,7 @@ class ChainFiles:
         return msgspec.structs.replace(stored, host=own_address(self.directory, stored.host))
 
     def read_peers(self) -> dict[str, str]:
-        """Returns HOST:PORT of other members, by CometBFT's id of their machines."""
+        """Returns HOST:PORT of other members, by CometBFT's id of their peer keys."""
         with self._reading(self.peers) as data:
             return msgspec.json.decode(data, type=dict[str, str])
 

@@ -26,7 +26,8 @@ def make_genesis(directory: Path, name: str, registry: Address, funded: Iterable
     if not files.genesis.exists():
         funds = tuple((bytes.fromhex(account[2:]), FULL_GWEI) for account in funded)
         start = ConsensusStart((files.validator().peer_id,))
-        replace_file(files.genesis, Genesis(name, secrets.choice(CHAIN_IDS), int(time.time()), registry, funds, start).to_bytes())
+        genesis = Genesis(name, secrets.choice(CHAIN_IDS), int(time.time()), registry, funds, start, has_own_keys=True)
+        replace_file(files.genesis, genesis.to_bytes())
     genesis = files.read_genesis()
     if (genesis.name, genesis.registry) != (name, registry):
         raise _another_chain_error(files)

@@ -6,6 +6,7 @@ import logging
 import shutil
 from collections.abc import AsyncIterator, Coroutine
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
+from functools import partial
 from pathlib import Path
 
 import msgspec
@@ -15,12 +16,13 @@ from veil.concurrency.loops import RETRY_MAX_S, Backoff
 from veil.durable import replace_file
 from veil.errors import ChainUnavailable, Conflict, StorageUnavailable, VeilError
 from veil.identity import Identity
-from veil.members_chain import peers
+from veil.members_chain import port
 from veil.members_chain.application import ChainApplication
 from veil.members_chain.drain import WITHDRAWING, answer_drain
 from veil.members_chain.files import ChainFiles
 from veil.members_chain.last_signed import NOTHING, ListeningPeriod, move_up
 from veil.members_chain.mempool import TransactionCarrier
+from veil.members_chain.peers import ChainPeers
 from veil.members_chain.programs import abci, comet_log, comet_setup, geth_setup
 from veil.members_chain.programs.children import running, until_it_answers
 from veil.members_chain.programs.comet import CometClient, VotingStep
@@ -36,6 +38,7 @@ from veil.members_chain.watch.disk import FREE_MIN_BYTES, RETURN_BYTES, WITHDRAW
 from veil.members_chain.watch.empty_blocks import EmptyBlocks
 from veil.members_chain.watch.verdict import ChainVerdict, service_release
 from veil.types import Clock, SystemClock
+from veil.wire.compatibility import OWN_CHAIN_KEYS
 
 log = logging.getLogger(__name__)
 
@@ -60,13 +63,15 @@ class ChainService:
         self._genesis = self._files.read_genesis()
         self._address = self._files.read_address()
         self._host = self._address.host
-        self._peer = Identity.load(directory / "peer.key").peer_id
+        node = Identity.load(directory / "peer.key")
+        self._peer = node.peer_id
         self._signer = signer
         self._pace = pace or BlockPace()
         self._clock = clock or SystemClock()
         self._geth = GethClient(self._files.geth_socket)
         self._registry = RegistryReader(self._geth, self._genesis.registry)
         self._comet = CometClient(self._files.comet_socket)
+        self._peers = ChainPeers(self._files, self._comet, node, self._genesis.chain_id)
         self._is_serving = self._may_sign = False
         self._is_stopping = self._lacks_room = False
         self._may_stop = asyncio.Event()
@@ -130,8 +135,16 @@ class ChainService:
     @asynccontextmanager
     async def _consensus(self, *, signs: bool) -> AsyncIterator[ChainApplication]:
         carrier = TransactionCarrier(self._geth, self._comet)
-        application = ChainApplication(self._files, self._genesis, self._geth, carrier, self._clock, self._pace)
-        async with abci.serving(self._files.abci_socket, application), self._comet_running(signs=signs) as tasks:
+        application = ChainApplication(
+            self._files, self._genesis, self._geth, carrier, self._clock, self._pace, self._peers.machine_of
+        )
+        await self._choose_key()
+        answer = partial(self._peers.answer, admits=application.admits_machine)
+        async with (
+            abci.serving(self._files.abci_socket, application),
+            port.listening(self._files.read_address(), answer) as comet_port,
+            self._comet_running(comet_port, signs=signs) as tasks,
+        ):
             await until_it_answers(self._comet.is_catching_up)
             # geth has regained all blocks from before a crash only at this point.
             if not self._is_serving and not self._files.restored.exists():
@@ -148,19 +161,35 @@ class ChainService:
             for task in work:
                 task.cancel()
 
+    async def _choose_key(self) -> None:
+        """Decides whether CometBFT does without the peer key, which is final. A machine without blocks follows the others."""
+        if self._genesis.has_own_keys or self._files.own_keys.exists():
+            self._peers.has_own_key = True
+            return
+        has_blocks = (await self._geth.block()).number > 0
+        self._peers.has_own_key = await (self._all_admit_own_keys() if has_blocks else self._peers.others_have_own_keys())
+        if self._peers.has_own_key:
+            replace_file(self._files.own_keys, b"")
+        else:
+            log.warning("CometBFT holds this node's key until `veil policy set --least-version %s`", OWN_CHAIN_KEYS.version)
+
+    async def _all_admit_own_keys(self) -> bool:
+        return OWN_CHAIN_KEYS.is_in(await self._registry.least_version())
+
     def _doubt_old_block(self, application: ChainApplication) -> None:
         """A machine that starts with an old block counts the chain as stopped until it gets a new one."""
         is_old = self._clock.now_s() - application.head.time_s >= FRESH_S
         verdict = ChainVerdict(service_release(), application.head.number if is_old else None)
         replace_file(self._files.verdict(self._genesis), msgspec.json.encode(verdict))
 
-    def _comet_running(self, *, signs: bool) -> AbstractAsyncContextManager[asyncio.TaskGroup]:
-        arguments = comet_setup.configure(self._files, self._genesis, self._pace, self._user, signs=signs)
+    def _comet_running(self, comet_port: int, *, signs: bool) -> AbstractAsyncContextManager[asyncio.TaskGroup]:
+        arguments = comet_setup.configure(self._files, self._genesis, self._pace, self._user, port=comet_port, signs=signs)
         self._user.give(self._files.abci_socket)
         self._move_up()
         with self._user.acting_on(self._files.consensus(self._genesis)) as home:
             comet_log.drop_torn_record(home)
-        return running("cometbft", arguments, self._files.root, self._user, given=comet_setup.node_key(self._files))
+        key = comet_setup.node_key(self._files, is_own=self._peers.has_own_key)
+        return running("cometbft", arguments, self._files.root, self._user, given=key)
 
     def _move_up(self, step: VotingStep = NOTHING) -> VotingStep:
         with self._user.acting_on(self._files.last_signed(self._genesis)) as path:
@@ -196,8 +225,10 @@ class ChainService:
                 comet_log.drop_old_files(home)
             if self._files.read_genesis() != self._genesis:
                 raise _Restart("the organisations have recovered the chain")
-            members = application.member_ids if await self._is_current(application) else None
-            if await peers.connect(self._files, self._comet, members):
+            if not self._peers.has_own_key and await self._all_admit_own_keys():
+                raise _Restart("it gets a key of its own")
+            is_current = await self._is_current(application)
+            if await self._peers.connect(application.member_ids, is_current=is_current):
                 raise _Restart("a connected machine has left the cluster")
             await asyncio.sleep(LOOK_S)
 

@@ -24,7 +24,7 @@ class FileFate(Enum):
 TABLE = (
     # Identity and settings.
     (FileFate.SAVED, "peer.key operator.key deployer.key node.env founding invitations name-keys small-member"),
-    (FileFate.SAVED, "chain/genesis chain/address.json chain/peers.json chain/validator.key"),
+    (FileFate.SAVED, "chain/genesis chain/address.json chain/peers.json chain/validator.key chain/own-keys"),
     (FileFate.SAVED, "chain/programs/signed-*.json chain/signed-*.json"),
     # What keeps kubeconfigs valid.
     (FileFate.SAVED, "kubeconfig api/kubeconfig api/ca.crt api/ca.key api/token api/tokens api/port"),

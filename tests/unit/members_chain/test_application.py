@@ -67,7 +67,7 @@ async def started(directory: Path, geth: FakeGeth, genesis: Genesis = GENESIS, c
     """Blocks have no pace unless the test gives a clock."""
     prepare(directory, genesis, "localhost")
     carrier, pace = TransactionCarrier(geth, AsyncMock()), BlockPace() if clock else BlockPace(busy_s=0)
-    app = ChainApplication(ChainFiles(directory), genesis, geth, carrier, clock or HandClock(), pace)
+    app = ChainApplication(ChainFiles(directory), genesis, geth, carrier, clock or HandClock(), pace, lambda id: id)
     await app.resume()
     return app
 

@@ -14,8 +14,8 @@ from veil.members_chain.files import ChainFiles
 from veil.members_chain.programs.user import ProgramsUser, lay_out, open_passage
 from veil.members_chain.rules.blocks import IDLE_S, PROPOSAL_MAX_BYTES
 from veil.members_chain.rules.genesis import Genesis
+from veil.members_chain.rules.introductions import connection_key
 from veil.members_chain.rules.membership import POWER
-from veil.mesh.loopback import listen_host
 
 HOST_AND_PORT = r"(\[[0-9a-fA-F:.]{2,45}\]|[0-9A-Za-z._-]{1,253}):[0-9]{1,5}"
 
@@ -45,10 +45,14 @@ def with_port(host: str, port: int) -> str:
     return f"[{host.strip('[]')}]:{port}" if ":" in host else f"{host}:{port}"
 
 
-def configure(files: ChainFiles, genesis: Genesis, pace: BlockPace, user: ProgramsUser, *, signs: bool) -> list[str]:
-    """Returns the arguments that start CometBFT. Unless it ``signs``, it gets a key that is no validator's. Raises OSError."""
+def configure(files: ChainFiles, genesis: Genesis, pace: BlockPace, user: ProgramsUser, *, port: int, signs: bool) -> list[str]:
+    """Returns the arguments that start CometBFT at ``port`` on loopback. Raises OSError.
+
+    Unless it ``signs``, it gets a key that is no validator's.
+    """
     home = files.consensus(genesis)
-    lines = [f"{name} = {json.dumps(value, ensure_ascii=False)}\n" for name, value in _settings(files, genesis, pace).items()]
+    settings = _settings(files, genesis, pace, port)
+    lines = [f"{name} = {json.dumps(value, ensure_ascii=False)}\n" for name, value in settings.items()]
     documents = {
         "config.toml": "".join(lines),
         "genesis.json": json.dumps(_genesis(genesis)),
@@ -64,15 +68,16 @@ def configure(files: ChainFiles, genesis: Genesis, pace: BlockPace, user: Progra
     return ["start", "--home", files.for_programs(home)]
 
 
-def node_key(files: ChainFiles) -> bytes:
-    """Returns the peer key for CometBFT's standard input.
+def node_key(files: ChainFiles, *, is_own: bool = True) -> bytes:
+    """Returns the key with which CometBFT connects, for its standard input. The programs get no file of it.
 
-    Members know a machine by this key, and the programs get no file of it.
+    Unless it ``is_own``, it is the peer key: members of release 0.9.0 admit no other.
     """
-    return json.dumps(_key(Identity.load(files.directory / "peer.key"))).encode()
+    node = Identity.load(files.directory / "peer.key")
+    return json.dumps(_key(connection_key(node) if is_own else node)).encode()
 
 
-def _settings(files: ChainFiles, genesis: Genesis, pace: BlockPace) -> dict[str, Any]:
+def _settings(files: ChainFiles, genesis: Genesis, pace: BlockPace, port: int) -> dict[str, Any]:
     address = files.read_address()
     return {
         "moniker": comet_id(files.validator().peer_id),
@@ -83,7 +88,7 @@ def _settings(files: ChainFiles, genesis: Genesis, pace: BlockPace) -> dict[str,
         "filter_peers": True,
         "rpc.laddr": f"unix://{files.programs.name}/{files.comet_socket.name}",
         "rpc.unsafe": True,  # for dial_peers; only the service and its programs reach the socket
-        "p2p.laddr": f"tcp://{listen_host(address.host)}:{address.port}",
+        "p2p.laddr": f"tcp://{address.rpc_host}:{port}",
         "p2p.external_address": with_port(address.host, address.port),
         "p2p.addr_book_file": "data/addrbook.json",
         "p2p.addr_book_strict": False,

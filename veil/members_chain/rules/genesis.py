@@ -41,11 +41,15 @@ class Genesis(msgspec.Struct, frozen=True, array_like=True, tag="veil/genesis.1"
     funded_gwei: tuple[tuple[Bytes20, Whole], ...]
     start: ConsensusStart
     bars: ValidatorBars = ValidatorBars()
+    has_own_keys: bool = False
+    """True if CometBFT never gets a machine's peer key. Machines of release 0.9.0 cannot join such a chain."""
 
     def to_bytes(self) -> bytes:
-        """Encodes the genesis. It leaves out bars that were never set, so that every release computes the same digest."""
+        """Encodes the genesis. It leaves out the last fields while unset, so that every release computes the same digest."""
         fields = [self.__struct_config__.tag, *msgspec.structs.astuple(self)]
-        return msgspec.msgpack.encode(fields if self.bars.number else fields[:-1])
+        if not self.has_own_keys:
+            fields = fields[:-1] if self.bars.number else fields[:-2]
+        return msgspec.msgpack.encode(fields)
 
     @classmethod
     def from_bytes(cls, data: bytes) -> "Genesis":

@@ -1,0 +1,118 @@
+"""CometBFT has a key of its own, which only its machine can introduce."""
+
+import asyncio
+import base64
+import json
+from collections.abc import AsyncIterator
+from contextlib import closing
+from pathlib import Path
+from unittest.mock import AsyncMock
+
+import pytest
+
+from tests.doubles.ports import free_port
+from veil.errors import SignatureInvalid, Untrusted
+from veil.identity import Identity, seal
+from veil.members_chain import port
+from veil.members_chain.files import ChainAddress, ChainFiles
+from veil.members_chain.peers import ChainPeers
+from veil.members_chain.programs.comet_setup import comet_id, node_key
+from veil.members_chain.rules.introductions import (
+    ANYBODY,
+    INTRODUCTION_BYTES,
+    connection_key,
+    read_introduction,
+    write_introduction,
+)
+from veil.types import Secret
+
+CHAIN = 5
+OWN, MEMBER, STRANGER = (Identity(Secret(bytes([number]) * 32)) for number in range(3))
+ADDRESSES = {comet_id(MEMBER.peer_id): "member.example:4003"}
+GREETING = b'"' * port.GREETING_BYTES
+
+
+def request(node: Identity, key: Identity) -> bytes:
+    return write_introduction(node, key, CHAIN, comet_id(OWN.peer_id))
+
+
+@pytest.fixture
+def peers(tmp_path: Path) -> ChainPeers:
+    files = ChainFiles(tmp_path)
+    files.write_peers(ADDRESSES)
+    return ChainPeers(files, AsyncMock(), OWN, CHAIN)
+
+
+@pytest.fixture
+async def address() -> AsyncIterator[ChainAddress]:
+    """Its port echoes introductions, and the program behind it one line in capitals."""
+
+    async def greet(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with closing(writer):
+            writer.write(GREETING)
+            writer.write((await reader.readline()).upper())
+
+    address = ChainAddress("127.0.0.1", free_port())
+    async with port.listening(address, bytes) as inner:
+        with closing(await asyncio.start_server(greet, address.rpc_host, inner)):
+            yield address
+
+
+def test_cometbfts_key_neither_opens_nor_signs_for_the_node(tmp_path: Path) -> None:
+    OWN.save(tmp_path / "peer.key")
+    given = base64.b64decode(json.loads(node_key(ChainFiles(tmp_path)))["priv_key"]["value"])
+    program = Identity(Secret(given[:32]))
+    assert program.peer_id == connection_key(OWN).peer_id != OWN.peer_id
+    with pytest.raises(Untrusted):
+        program.open(seal(OWN.peer_id, b"password"))
+
+
+def test_every_byte_the_chain_and_the_receiver_are_signed() -> None:
+    data = write_introduction(OWN, MEMBER, CHAIN, ANYBODY)
+    assert read_introduction(data, CHAIN, ANYBODY) == (OWN.peer_id, MEMBER.peer_id)
+    cases = [(data, CHAIN + 1, ANYBODY), (data, CHAIN, "a" * 40), (data[:-1], CHAIN, ANYBODY)]
+    for index, byte in enumerate(data):
+        cases.append((data[:index] + bytes([byte ^ 1]) + data[index + 1 :], CHAIN, ANYBODY))
+    for case in cases:
+        with pytest.raises(SignatureInvalid):
+            read_introduction(*case)
+
+
+@pytest.mark.parametrize(("caller", "is_member"), [(MEMBER, True), (STRANGER, False)])
+def test_only_a_member_is_noted_and_gets_addresses(peers: ChainPeers, caller: Identity, is_member: bool) -> None:
+    key = connection_key(caller)
+    answer = peers.answer(request(caller, key), ADDRESSES.__contains__)
+    assert json.loads(answer[INTRODUCTION_BYTES:]) == (ADDRESSES if is_member else {})
+    assert peers.machine_of(comet_id(key.peer_id)) == comet_id((caller if is_member else key).peer_id)
+
+
+def test_a_member_has_one_key_beside_its_peer_key(peers: ChainPeers) -> None:
+    keys = (MEMBER, connection_key(MEMBER), STRANGER, MEMBER)
+    for key in keys:
+        peers.answer(request(MEMBER, key), ADDRESSES.__contains__)
+    assert [peers.machine_of(comet_id(key.peer_id)) in ADDRESSES for key in keys] == [True, True, False, True]
+
+
+async def test_an_answer_is_bounded(address: ChainAddress, monkeypatch: pytest.MonkeyPatch) -> None:
+    data = request(MEMBER, MEMBER)
+    for most, answer in ((len(data), data), (len(data) - 1, b"")):
+        monkeypatch.setattr(port, "ANSWER_MAX_BYTES", most)
+        assert await port.ask(f"{address.host}:{address.port}", data) == answer
+
+
+async def test_a_bounded_number_of_callers_reach_cometbft(address: ChainAddress, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(port, "CALLERS_MAX", 1)
+    reader, writer = await asyncio.open_connection(address.host, address.port)
+    with closing(writer):
+        assert await reader.readexactly(len(GREETING)) == GREETING
+        writer.write(b'"')
+        assert await port.ask(f"{address.host}:{address.port}", request(MEMBER, MEMBER)) == b""
+        writer.write(b"block\n")
+        assert await reader.read() == b'"BLOCK\n'
+
+
+async def test_a_silent_caller_is_dropped(address: ChainAddress, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(port, "INTRODUCTION_DEADLINE_S", 0.01)
+    reader, writer = await asyncio.open_connection(address.host, address.port)
+    with closing(writer):
+        assert GREETING.startswith(await reader.read())
