@@ -24,6 +24,7 @@ REGISTRY = "0x" + "11" * 20
 def test_a_directory_keeps_its_chain_and_its_peers(tmp_path: Path) -> None:
     genesis = make_genesis(tmp_path, "ours", REGISTRY, [REGISTRY])
     assert make_genesis(tmp_path, "ours", REGISTRY, [REGISTRY]) == Genesis.from_bytes(genesis.to_bytes())
+    assert genesis.has_own_keys
     for host in ("a.example", "2001:db8::1", "192.0.2.1:5"):
         assert prepare(tmp_path, genesis, host, [(host.encode(), host)]) == "http://127.0.0.1:4005"
     assert list(ChainFiles(tmp_path).read_peers().values()) == ["a.example:4003", "[2001:db8::1]:4003", "192.0.2.1:5"]

@@ -50,6 +50,12 @@ files:
   # outside the directory: tar in gzip, first backup.json with the tag node-backup/1, then what veil/node_backup/contents.py saves.
   # A restore leaves the marks restoring, chain/restored and claims-made/.restored until each part has caught up
   - { name: what veil node backup writes, version: 1, since: "0.9.0" }
+  # MessagePack with the tag veil/genesis.1. A chain that 0.10.0 founds has one more field, has_own_keys
+  - { name: chain/genesis, since: "0.8.0" }
+  # empty: on an older chain, CometBFT does without the peer key
+  - { name: chain/own-keys, since: "0.10.0" }
+  # sent at the chain's port: veil/chain-introduction.1, two keys and two signatures; in an answer, addresses follow as JSON
+  - { name: a machine's introduction, version: 1, since: "0.10.0" }
   # Ed25519: 64 hexadecimal digits
   - { name: peer.key, since: "c170f79" }
   # X25519: 64 hexadecimal digits in NUMBER.key, until the share of that epoch is in the journal

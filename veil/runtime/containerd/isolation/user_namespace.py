@@ -115,7 +115,7 @@ def with_user_namespace(plain: Mapping[str, Any], home: Path, devices: Devices |
     }
 
 
-def with_networks_ids(spec: Mapping[str, Any]) -> Mapping[str, Any]:
+def with_networks_ids(spec: dict[str, Any]) -> dict[str, Any]:
     """Returns the specification with the ids of the user namespace that it joins. Blocks. Raises ContainerFailed.
 
     Either of the two can be of release 0.9.0, and newer versions of runc refuse a difference.
