@@ -23,7 +23,7 @@ from veil.members_chain.programs.comet_setup import HOST_AND_PORT, comet_id
 from veil.members_chain.rules.introductions import (
     ANYBODY,
     INTRODUCTION_BYTES,
-    Introduction,
+    KeyIntroduction,
     connection_key,
     read_introduction,
     write_introduction,
@@ -113,7 +113,7 @@ class ChainPeers:
     def _introduction(self, receiver: str) -> bytes:
         return write_introduction(self._node, self._own_key if self.has_own_key else self._node, self._chain_id, receiver)
 
-    def _note(self, introduction: Introduction) -> None:
+    def _note(self, introduction: KeyIntroduction) -> None:
         """Keeps one key for each machine, and never replaces it: a connection with the first would look like a stranger's."""
         machine = comet_id(introduction.peer)
         if introduction.key != introduction.peer and machine not in self._machines.values():

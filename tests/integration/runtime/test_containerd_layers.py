@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from tests.integration.runtime.layered_images import NAME, WRITTEN_S, build, entry, tar
+from tests.integration.layered_images import NAME, WRITTEN_S, build, entry, tar
 from veil.runtime.containerd import ContainerdRuntime
 from veil.runtime.images.layout_writer import LAYER_TYPE
 from veil.runtime.ports import ContainerSpec

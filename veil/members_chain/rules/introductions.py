@@ -20,7 +20,7 @@ ANYBODY = ""
 """An answer is addressed to this receiver, so that it cannot be used as a request."""
 
 
-class Introduction(NamedTuple):
+class KeyIntroduction(NamedTuple):
     """Says that the CometBFT of the machine ``peer`` connects with ``key``."""
 
     peer: PeerId
@@ -34,21 +34,21 @@ def connection_key(node: Identity) -> Identity:
 
 def write_introduction(node: Identity, key: Identity, chain_id: int, receiver: str) -> bytes:
     """Returns the introduction for ``receiver``, which is CometBFT's id of a peer key, or ANYBODY."""
-    statement = _statement(Introduction(node.peer_id, key.peer_id), chain_id, receiver)
+    statement = _statement(KeyIntroduction(node.peer_id, key.peer_id), chain_id, receiver)
     return TAG + node.peer_id + key.peer_id + node.sign(statement) + key.sign(statement)
 
 
-def read_introduction(data: bytes, chain_id: int, receiver: str) -> Introduction:
+def read_introduction(data: bytes, chain_id: int, receiver: str) -> KeyIntroduction:
     """Raises SignatureInvalid unless both keys have signed ``data`` for this chain and receiver."""
     if len(data) != INTRODUCTION_BYTES or not data.startswith(TAG):
         raise SignatureInvalid("not the introduction of a machine")
     fields = data.removeprefix(TAG)
-    introduction = Introduction(PeerId(fields[:32]), PeerId(fields[32:64]))
+    introduction = KeyIntroduction(PeerId(fields[:32]), PeerId(fields[32:64]))
     statement = _statement(introduction, chain_id, receiver)
     verify(introduction.peer, statement, fields[64:128])
     verify(introduction.key, statement, fields[128:])
     return introduction
 
 
-def _statement(introduction: Introduction, chain_id: int, receiver: str) -> bytes:
+def _statement(introduction: KeyIntroduction, chain_id: int, receiver: str) -> bytes:
     return TAG + introduction.peer + introduction.key + chain_id.to_bytes(8) + receiver.encode()

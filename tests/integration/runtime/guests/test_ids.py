@@ -11,7 +11,7 @@ from unittest.mock import patch
 
 import pytest
 
-from tests.integration.runtime.layered_images import NAME, build, entry, tar
+from tests.integration.layered_images import NAME, build, entry, tar
 from veil.errors import ContainerFailed
 from veil.runtime.containerd import ContainerdRuntime
 from veil.runtime.containerd.isolation import user_namespace
