@@ -103,7 +103,7 @@ spec:
 apiVersion: veil.dev/v1alpha1
 kind: GitSource
 metadata: {name: branch, namespace: team}
-spec: {url: "https://git.example.org/shop.git", ref: {branch: main}, credentials: {token: "1"}}
+spec: {url: "https://git.example.org/shop.git", ref: {branch: main}, credentials: {token: "1", ageKey: AGE-SECRET-KEY-1}}
 ---
 apiVersion: veil.dev/v1alpha1
 kind: GitSource
@@ -384,3 +384,36 @@ kind: TaskPool
 metadata: {name: slots, namespace: team}
 spec:
   slot: {cpu: "1", memory: 1Gi}
+---
+apiVersion: veil.dev/v1alpha1
+kind: Namespace
+metadata: {name: open}
+spec: {names: Public}
+---
+apiVersion: veil.dev/v1alpha1
+kind: Workload
+metadata: {name: trainer, namespace: team}
+spec:
+  template:
+    gpuModel: A100
+    gpuMemory: 40Gi
+    shareProcessNamespace: true
+    podRules: {hostname: trainer, subdomain: workers, setHostnameAsFQDN: true, indexed: false}
+    containers:
+      - name: main
+        image: busybox
+        env: [{name: RUN, value: first}]
+        resources: {limits: {nvidia.com/gpu: 1}}
+        volumeMounts: [{name: scratch, mountPath: /scratch, subPathExpr: $(RUN)}, {name: figures, mountPath: /figures}]
+    volumes:
+      - {name: scratch, emptyDir: {}}
+      - name: figures
+        downwardAPI: {items: [{path: cpu, resourceFieldRef: {containerName: main, resource: limits.cpu, divisor: 1m}}]}
+---
+apiVersion: veil.dev/v1alpha1
+kind: PodDisruptionBudget
+metadata: {name: web, namespace: team}
+spec:
+  minAvailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector: {matchLabels: {app: web}}

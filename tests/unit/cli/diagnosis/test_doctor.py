@@ -165,6 +165,8 @@ def test_members_of_several_versions_are_named() -> None:
     assert "Versions" not in told(own, second, a_node("n3", HERE))
     finding = told(own, second, a_node("n3", HERE, version="0.2.0"))["Versions"]
     assert (finding.level, finding.message) == (Level.WARN, "0.1.0 on n1, n2; 0.2.0 on n3")
+    finding = told(own, a_node("n2", HERE, version="0.10.0"), a_node("n3", HERE, version="0.9.0"))["Versions"]
+    assert finding.message == "0.1.0 on n1; 0.9.0 on n3; 0.10.0 on n2"
 
 
 @pytest.mark.parametrize("message", ["HeadMismatch: a gap", "DigestMismatch: another key", "Untrusted: another epoch"])
