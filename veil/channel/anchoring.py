@@ -81,7 +81,7 @@ class Anchoring:
         last = await self._contract.last()
         if last != self._last:
             await self._read_new_anchors(last)
-        if self._ledgers.ends() != self._covered and self._is_due(last + 1):
+        if self._ledgers.ends() not in ((), self._covered) and self._is_due(last + 1):
             await self._anchor(last + 1)
 
     # others' anchors

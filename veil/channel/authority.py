@@ -34,13 +34,21 @@ def majority(seats: Collection[Seat]) -> int:
     return len(seats) // 2 + 1
 
 
+def standby_majority(seats: Collection[Seat]) -> int:
+    """Returns how many of the organisations' ``seats`` have to sign on standby. One organisation certifies nothing alone."""
+    return max(2, majority(seats))
+
+
 def organisation_seats(projection: Projection) -> tuple[Seat, ...]:
-    """Returns the nodes that sign for every namespace of a standby channel: those with the oldest organisations' seats."""
+    """Returns the nodes that sign for every namespace of a standby channel: those with the oldest organisations' seats.
+
+    A seat counts from its admission on. It has no operator, and so cannot sign, until its node has published its info.
+    """
     seats = []
     for organisation in projection.organisations():
         node = projection.members().get(organisation.seat)
-        if node is not None and node.confirmed_operator is not None:
-            seats.append(Seat(node.peer, node.confirmed_operator))
+        if node is not None:
+            seats.append(Seat(node.peer, node.confirmed_operator or Address("")))
     return tuple(seats[:RECEIPTS_MAX])
 
 
@@ -49,7 +57,6 @@ class Authority:
 
     def __init__(self, projection: Projection, block: int) -> None:
         self._past: Past = projection.past(block)
-        self.is_exact = self._past.is_exact
 
     def seats(self, namespace: NamespaceId) -> tuple[Seat, ...]:
         """Returns the home nodes that sign, in the registry's order; none if the registry names no home nodes."""
@@ -74,10 +81,9 @@ class Authority:
 
     def may_write(self, namespace: NamespaceId, account: Address, kinds: Collection[int]) -> bool:
         """True if the registry would let ``account`` write objects of these kinds in the namespace."""
-        namespace_row = self._past.read(OBJECTS, KINDS["Namespace"], namespace_object_id(namespace))
-        if namespace_row is None:
+        owner = self._owner(namespace)
+        if owner is None:
             return False
-        owner = object_from(namespace_row).owner
         if owner == account or self._holds_role(owner, account):
             return True
         needed = Right.EDIT if set(kinds) <= {KINDS["GitSource"]} else Right.WRITE
@@ -86,11 +92,25 @@ class Authority:
 
     def is_of_owner(self, namespace: NamespaceId, account: Address) -> bool:
         """True if the account owns the namespace, or belongs to the organisation that does."""
-        namespace_row = self._past.read(OBJECTS, KINDS["Namespace"], namespace_object_id(namespace))
-        if namespace_row is None:
+        owner = self._owner(namespace)
+        if owner is None:
             return False
-        owner = object_from(namespace_row).owner
         return self._holds_role(owner, account) or self._past.organisation_of(owner) == self._past.organisation_of(account)
+
+    def has_held_owners_role(self, namespace: NamespaceId, account: Address) -> bool:
+        """True if a role owns the namespace, and the account holds that role or once did."""
+        owner = self._owner(namespace)
+        role = self._past.owner_role(owner) if owner is not None else b""
+        return bool(role) and self._past.read(ROLES, role, account) is not None
+
+    def was_given_rights(self, namespace: NamespaceId, account: Address) -> bool:
+        """True if the namespace's owner has ever given the account a right there."""
+        owner = self._owner(namespace)
+        return owner is not None and self._past.read(RIGHTS, namespace, owner, account) is not None
+
+    def _owner(self, namespace: NamespaceId) -> Address | None:
+        row = self._past.read(OBJECTS, KINDS["Namespace"], namespace_object_id(namespace))
+        return object_from(row).owner if row is not None else None
 
     def _holds_role(self, owner: Address, account: Address) -> bool:
         """True if ``owner`` stands for a role that ``account`` held at this block."""

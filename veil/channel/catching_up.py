@@ -16,7 +16,7 @@ from veil.channel.journal import ChannelJournal
 from veil.channel.ledger import Ledger, assembled, key_bytes
 from veil.channel.ledgers import Ledgers
 from veil.channel.members import Members
-from veil.errors import Unavailable, Untrusted, VeilError
+from veil.errors import Forbidden, Unavailable, Untrusted, VeilError
 from veil.identity import peer_id_text
 from veil.mesh.ports import Mesh
 from veil.types import NamespaceId, ObjectId, PeerId
@@ -189,8 +189,8 @@ class CatchingUp:
         return {head.namespace for head in heads if self.is_ahead(head)}
 
     def is_ahead(self, head: LedgerHead) -> bool:
-        """True if ``head`` is later than this node's copy of that ledger."""
-        return head.number > self._ledgers.of(head.namespace).number
+        """True if ``head`` is later than this node's copy of that ledger, and its namespace exists."""
+        return head.number > self._ledgers.of(head.namespace).number and bool(self._members.generation(head.namespace))
 
     async def read(self, peer: PeerId, namespace: NamespaceId) -> None:
         """Adopts ``peer``'s ledger of a namespace, if it is ahead and certified. An error is logged, not raised."""
@@ -229,23 +229,24 @@ class CatchingUp:
         return decode(await self._mesh.request(peer, LEDGER, question, deadline_s=ASK_DEADLINE_S), LedgerAnswer)
 
     async def _certified_head(self, ledger: Ledger) -> Attested:
-        """Returns the ledger's newest update with receipts that this node accepts.
+        """Returns the ledger's newest update with signatures that this node accepts.
 
-        If the home nodes have changed since the update, it fetches receipts from the present ones. Raises Untrusted.
+        If home nodes or rights have changed since the update, it asks the present home nodes. Raises what the check raises.
         """
         head = ledger.head
         assert head is not None, "an empty ledger was read"
         try:
-            self._checking.check(head)
-        except Untrusted:
+            await self._checking.check(head, ledger.rows.values())
+        except (Untrusted, Forbidden):
             for seat in (seats := self._members.seats(ledger.namespace)):
                 try:
                     seat_head = (await self._page(seat.peer, ledger.namespace, b"")).head
                 except VeilError:
                     continue
                 if seat_head is not None and seat_head.update == head.update:
-                    head = self._checking.joined(head, seat_head.receipts, seats)
-            self._checking.check(head)
+                    signed = head if self._checking.writer_counts(head) else seat_head
+                    head = self._checking.joined(signed, (*head.receipts, *seat_head.receipts), seats)
+            await self._checking.check(head, ledger.rows.values())
         return head
 
     # answering
@@ -260,8 +261,10 @@ class CatchingUp:
         if ledger.head is None:
             return encode(LedgerAnswer(head=None))
         head = ledger.head
-        if not question.after and (receipt := await self.confirm(head)):
-            head = self._checking.joined(head, [receipt], self._members.seats(question.namespace))
+        if not question.after and self._checking.has_read_chain:
+            head = await self._checking.with_present_writer(head)
+            if receipt := await self.confirm(head):
+                head = self._checking.joined(head, [receipt], self._members.seats(question.namespace))
             self._ledgers.confirm(head)
         rows, more = ledger.page(question.after, PAGE_ROWS)
         return encode(LedgerAnswer(head=head, floor=ledger.floor, rows=rows, more=more))

@@ -23,6 +23,7 @@ from veil.channel.ledgers import Ledgers
 from veil.channel.members import Members
 from veil.channel.proposing import Proposing
 from veil.channel.quorum import StandbyQuorum
+from veil.channel.reviewing import Reviewing
 from veil.channel.settling import Settling
 from veil.channel.signatures import ChannelSignatures
 from veil.channel.spreading import Spreading
@@ -84,6 +85,7 @@ class Channel:
             mesh=mesh, members=members, journal=self._journal, ledgers=self.ledgers, checking=checking
         )
         state = ChannelState(projection=projection, members=members, ledgers=self.ledgers, signatures=signatures, forks=forks)
+        self._reviewing = Reviewing(state, checking)
         self.home = Home(mesh=mesh, state=state, journal=self._journal, checking=checking, catch_up=catching_up.read)
         catching_up.confirm = self.home.confirm
         self._spreading = Spreading(
@@ -92,6 +94,7 @@ class Channel:
         self._chain = chain.registry
         self._proposing = Proposing(
             state=state,
+            checking=checking,
             collecting=Collecting(mesh, members, checking, signatures, quorum),
             catching_up=catching_up,
             spread=self._spreading.tell,
@@ -138,8 +141,19 @@ class Channel:
         """True until this node has learned what happened before its journal began. It signs nothing until then."""
         return self._journal.is_new
 
+    def note_chain_read(self) -> None:
+        """Reviews the stored ledgers, and accepts others from now on. The projection must have reached the chain's head."""
+        if not self._checking.has_read_chain:
+            self._reviewing.review()
+            self._checking.has_read_chain = True
+
     async def sync(self) -> None:
-        """Compares ledgers with other members, and completes updates whose writers have stopped."""
+        """Compares ledgers with other members, and completes updates whose writers have stopped.
+
+        The projection must have reached the chain's head.
+        """
+        self._reviewing.review()
+        self._checking.has_read_chain = True
         await self.catching_up.sync()
         now_s, waiting = self._clock.monotonic_s(), dict[NamespaceId, tuple[int, float]]()
         for proposal in self._journal.signed():

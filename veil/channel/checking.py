@@ -1,21 +1,27 @@
 """Verifies an update of a ledger: its signatures, and the signers' right to sign.
 
-Rights and home nodes are those of the update's block. A node knows them for the last hour of the chain. An older update counts by
-the receipts of the present home nodes: they checked its writer when they signed, and each of them signs for the newest update
-again when it is asked for the ledger.
+The writer chooses the block that an update names, so its right counts as of now. Any account can have owned a namespace's name
+once, and a founder was once the whole cluster. For the same reason a node accepts no update before it has read the chain.
+
+The receipts may be those of the home nodes at the update's block, which a node knows for the chain's last hour. A ledger outlasts
+both its home nodes and its last writer, because their successors sign its newest update again when they are asked for it.
 """
 
 from collections.abc import Iterable
+from contextlib import suppress
 
 from msgspec.structs import replace
 
-from veil.channel.authority import Authority, Seat, majority, organisation_seats
+from veil.channel.authority import Authority, Seat, majority, organisation_seats, standby_majority
 from veil.channel.signatures import ChannelSignatures
-from veil.errors import Forbidden, SignatureInvalid, Untrusted
+from veil.errors import ChainUnavailable, DeadlineExceeded, Forbidden, SignatureInvalid, Untrusted
 from veil.store.projection import Projection
 from veil.types import Address
-from veil.wire.channel import RECEIPTS_MAX, Attested, Update
+from veil.wire.channel import RECEIPTS_MAX, Attested, Row, Update
 from veil.wire.policy import has_standby_channel
+
+SEEN_WITHIN_S = 2.0
+"""How long a node waits for a block that an update's writer has seen."""
 
 
 class Checking:
@@ -24,38 +30,97 @@ class Checking:
     def __init__(self, projection: Projection, signatures: ChannelSignatures) -> None:
         self._projection = projection
         self._signatures = signatures
+        self.has_read_chain = False
+        """True once the projection has reached the chain's head."""
 
-    def authority_at(self, update: Update) -> Authority:
-        """Returns the rights and home nodes as of the update's block."""
-        return Authority(self._projection, update.block)
+    @property
+    def _is_standby(self) -> bool:
+        return has_standby_channel(self._projection.policy())
 
-    def check(self, attested: Attested) -> None:
-        """Raises Untrusted unless the update's writer was allowed to write, and a majority of the home nodes signed for it."""
+    @property
+    def _present(self) -> Authority:
+        return Authority(self._projection, self._newest_block)
+
+    @property
+    def _newest_block(self) -> int:
+        tip = self._projection.tip()
+        return tip.number if tip else 0
+
+    async def check(self, attested: Attested, rows: Iterable[Row]) -> None:
+        """Checks a certified update, and the ``rows`` that this node would take with it.
+
+        Raises Untrusted, Forbidden, ChainUnavailable.
+        """
+        await self.check_origin(attested, rows)
         update = attested.update
-        authority = self.authority_at(update)
-        self.check_writer(attested, authority)
-        seats, signed = authority.seats(update.namespace), self.receivers(attested)
-        if has_standby_channel(self._projection.policy()):
-            seats = organisation_seats(self._projection)  # as of now: at an earlier block the founder was a majority alone
+        if self._is_standby:
+            seats = organisation_seats(self._projection)
+            needed = standby_majority(seats)
+        else:
+            seats = Authority(self._projection, update.block).seats(update.namespace)
+            needed = majority(seats)
+        signed = self.receivers(attested)
         count = sum(seat.operator in signed for seat in seats)
-        if not seats or count < majority(seats):
+        if count < needed:
             raise Untrusted(f"update {update.number} has the receipts of {count} of {len(seats)} home nodes")
 
-    def check_writer(self, attested: Attested, standing: Authority) -> None:
-        """Checks the writer's signature and its right to write. Raises SignatureInvalid, Forbidden."""
-        update = attested.update
-        writer = self._signatures.writer_of(update, attested.signature)
+    async def check_origin(self, attested: Attested, rows: Iterable[Row]) -> None:
+        """Checks all but the receipts. Raises as :meth:`check` does.
+
+        A row from a block that is yet to come would outlast its namespace, and count in the next one of that name. On standby
+        another organisation has checked each row.
+        """
+        if not self.has_read_chain:
+            raise ChainUnavailable("this node has not read the chain since its start", hint="`veil doctor` says why")
+        block = 0 if self._is_standby else newest_block_in(rows)
+        with suppress(DeadlineExceeded):
+            await self._projection.wait_until(lambda: self._newest_block >= block, SEEN_WITHIN_S)
+        if not self.writer_counts(attested):
+            raise _not_a_writer(self._writer_of(attested), attested.update)
+        if self._newest_block < block:
+            raise Untrusted(f"update {attested.update.number} names block {block}, which this node has not read")
+
+    def check_proposal(self, proposal: Attested) -> None:
+        """Checks that the writer may make a new update. Raises SignatureInvalid, Forbidden."""
+        writer = self._writer_of(proposal)
+        namespace = proposal.update.namespace
+        if not self.may_write(writer, proposal.update):
+            raise _not_a_writer(writer, proposal.update)
+        if self._is_standby and not self._present.is_of_owner(namespace, writer):
+            raise Forbidden(f"{writer} does not own the namespace 0x{namespace.hex()}", hint="repeat it when blocks come")
+
+    def may_write(self, account: Address, update: Update) -> bool:
+        """True if the registry would accept the update's changes from ``account`` now."""
+        kinds = {row.kind for row in update.rows} | {kind for kind, _ in update.dropped}
+        return self._present.may_write(update.namespace, account, kinds)
+
+    def writer_counts(self, attested: Attested) -> bool:
+        """True if a certified update counts by its writer."""
+        writer = self._signatures.writer_of(attested.update, attested.signature)
+        return writer is not None and self._answers_for(writer, attested.update)
+
+    def _answers_for(self, account: Address, update: Update) -> bool:
+        """True if a certified update counts with the signature of ``account``.
+
+        On standby that includes a machine that the present owner has removed since: another organisation has checked its right,
+        and its writes may still wait for the chain.
+        """
+        if not self._is_standby:
+            return self.may_write(account, update)
+        is_of_owner = self.may_write(account, update) and self._present.is_of_owner(update.namespace, account)
+        return is_of_owner or self._present.has_held_owners_role(update.namespace, account)
+
+    async def with_present_writer(self, head: Attested) -> Attested:
+        """Returns the head of a checked ledger. If its writer has lost the right that this node has, this node signs it."""
+        if self.writer_counts(head) or not self._answers_for(self._signatures.account, head.update):
+            return head
+        return replace(head, signature=await self._signatures.write(head.update))
+
+    def _writer_of(self, attested: Attested) -> Address:
+        writer = self._signatures.writer_of(attested.update, attested.signature)
         if writer is None:
             raise SignatureInvalid("an update without a valid signature")
-        kinds = {row.kind for row in update.rows} | {kind for kind, _ in update.dropped}
-        if standing.is_exact and not standing.may_write(update.namespace, writer, kinds):
-            raise Forbidden(
-                f"{writer} may not write in the namespace 0x{update.namespace.hex()}",
-                hint="sign with the account that may do this, or ask its owner",
-            )
-        is_for_owners = standing.is_exact and has_standby_channel(self._projection.policy())
-        if is_for_owners and not standing.is_of_owner(update.namespace, writer):
-            raise Forbidden(f"{writer} does not own the namespace 0x{update.namespace.hex()}", hint="repeat it when blocks come")
+        return writer
 
     def receivers(self, attested: Attested) -> set[Address]:
         """Returns the accounts whose receipts ``attested`` has."""
@@ -72,3 +137,15 @@ class Checking:
         operators = {seat.operator for seat in seats}
         ordered = sorted(by_signer, key=lambda account: (account not in operators, account))
         return replace(attested, receipts=tuple(by_signer[account] for account in ordered[:RECEIPTS_MAX]))
+
+
+def newest_block_in(rows: Iterable[Row]) -> int:
+    """Returns the newest block in which one of the existing objects got its template."""
+    return max((row.template_block for row in rows if row.envelope), default=0)
+
+
+def _not_a_writer(account: Address, update: Update) -> Forbidden:
+    return Forbidden(
+        f"{account} may not write in the namespace 0x{update.namespace.hex()}",
+        hint="sign with the account that may do this, or ask its owner",
+    )

@@ -8,8 +8,7 @@ asked again, and for nothing else.
 import logging
 from collections.abc import Awaitable, Callable
 
-from veil.channel.authority import Authority
-from veil.channel.checking import Checking
+from veil.channel.checking import SEEN_WITHIN_S, Checking
 from veil.channel.drafting import is_drafted
 from veil.channel.journal import ChannelJournal
 from veil.channel.state import ChannelState
@@ -22,9 +21,6 @@ from veil.wire.codec import decode, digest, encode
 log = logging.getLogger(__name__)
 
 RECEIPT = "channel-receipt/1"
-
-SEEN_WITHIN_S = 2.0
-"""How long a home node waits for a newer block that the writer has seen, if an update does not fit its own state."""
 
 SPREAD_WITHIN_S = 0.2
 """How long a home node waits for the previous update. Its writer has sent it to all, but it may arrive after the next one."""
@@ -129,7 +125,7 @@ class Home:
     def _require_newest(self, proposal: Attested) -> None:
         """Raises Conflict if the update was made from an older or newer state than this node's. Raises Forbidden, Untrusted."""
         update = proposal.update
-        self._checking.check_writer(proposal, Authority(self._projection, self._members.block))
+        self._checking.check_proposal(proposal)
         ledger = self._ledgers.of(update.namespace)
         series = self._members.series(update.namespace)
         if not is_drafted(update, ledger, self._projection, generation=series, standby=self._members.is_standby):

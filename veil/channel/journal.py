@@ -23,6 +23,10 @@ MIGRATIONS = (
     CREATE TABLE objects (namespace BLOB, key BLOB, object BLOB NOT NULL, PRIMARY KEY (namespace, key));
     CREATE TABLE signed (namespace BLOB PRIMARY KEY, number INTEGER NOT NULL, attested BLOB NOT NULL) WITHOUT ROWID;
     """,
+    """
+    CREATE TABLE unchecked (namespace BLOB PRIMARY KEY) WITHOUT ROWID;
+    INSERT INTO unchecked SELECT namespace FROM ledgers;
+    """,
 )
 """A step that was released is never edited."""
 
@@ -52,6 +56,18 @@ class ChannelJournal:
         stored = self._database.execute("SELECT namespace, floor, head FROM ledgers").fetchall()
         return [Ledger(namespace, decode(head, Attested), floor, self._rows(namespace)) for namespace, floor, head in stored]
 
+    def unchecked(self) -> set[NamespaceId]:
+        """Returns the namespaces whose ledgers an earlier release has stored (:mod:`veil.channel.reviewing`)."""
+        return {row[0] for row in self._database.execute("SELECT namespace FROM unchecked")}
+
+    def remove(self, ledger: Ledger) -> None:
+        """Removes a ledger. The numbers for which this node has signed stay taken."""
+        with transaction(self._database) as database:
+            database.execute("DELETE FROM objects WHERE namespace=?", (ledger.namespace,))
+            database.execute("DELETE FROM ledgers WHERE namespace=?", (ledger.namespace,))
+            database.execute("DELETE FROM unchecked WHERE namespace=?", (ledger.namespace,))
+            database.execute("UPDATE signed SET attested=x'' WHERE namespace=? AND number<=?", (ledger.namespace, ledger.number))
+
     def _rows(self, namespace: NamespaceId) -> dict[Key, Row]:
         rows = self._database.execute("SELECT object FROM objects WHERE namespace=?", (namespace,)).fetchall()
         decoded = [decode(row[0], Row) for row in rows]
@@ -60,13 +76,14 @@ class ChannelJournal:
     def put(self, ledger: Ledger, changed: Collection[Key] | None = None) -> None:
         """Stores ``ledger``, which must have a head, in place of the one before.
 
-        If given, only the ``changed`` objects differ.
+        If given, only the ``changed`` objects differ. Otherwise the whole ledger counts as checked.
         """
         assert ledger.head is not None, "a ledger without an update"
         keys = set(ledger.rows) if changed is None else changed
         with transaction(self._database) as database:
             if changed is None:
                 database.execute("DELETE FROM objects WHERE namespace=?", (ledger.namespace,))
+                database.execute("DELETE FROM unchecked WHERE namespace=?", (ledger.namespace,))
             for key in keys:
                 row = ledger.rows.get(key)
                 if row is None:

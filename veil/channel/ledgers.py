@@ -21,6 +21,7 @@ class Ledgers:
         self._journal = journal
         self._projection = projection
         self._known = {ledger.namespace: ledger for ledger in journal.ledgers()}
+        self._unchecked = {namespace: self._known[namespace] for namespace in journal.unchecked()}
         self._subscribers: list[Callable[[NamespaceId], None]] = []
         projection.put_ahead(row for ledger in self._known.values() for row in _object_rows(ledger.rows.values()))
 
@@ -42,6 +43,23 @@ class Ledgers:
     def all(self) -> list[Ledger]:
         return list(self._known.values())
 
+    def unchecked(self) -> list[Ledger]:
+        """Returns the ledgers of an earlier release that :meth:`adopt` has not replaced, also those that are set aside."""
+        return [self._known.get(namespace, stored) for namespace, stored in self._unchecked.items()]
+
+    def set_aside(self, namespace: NamespaceId) -> bool:
+        """Stops showing and serving a ledger, which stays in the journal. Returns False if it was not shown."""
+        ledger = self._known.pop(namespace, None)
+        if ledger is not None:
+            self._projection.put_ahead((), gone=ledger.rows)
+        return ledger is not None
+
+    def forget(self, namespace: NamespaceId) -> None:
+        """Removes a ledger for good."""
+        self._journal.remove(self.of(namespace))
+        self._unchecked.pop(namespace, None)
+        self.set_aside(namespace)
+
     def ends(self) -> tuple[LedgerHead, ...]:
         """Returns the end of each ledger, sorted by namespace."""
         return tuple(self._known[namespace].end for namespace in sorted(self._known))
@@ -55,6 +73,9 @@ class Ledgers:
         update = attested.update
         before = self.of(update.namespace)
         after = before.after(update, attested)
+        if before.head is None:  # the journal may have one that is set aside
+            self.adopt(after)
+            return after
         changed: list[Key] = [(kind, ObjectId(object_id)) for kind, object_id in update.dropped]
         changed += [(row.kind, ObjectId(row.object_id)) for row in update.rows]
         self._journal.put(after, changed)
@@ -65,10 +86,11 @@ class Ledgers:
         """Replaces a ledger as a whole with a later state."""
         gone = [key for key in self.of(ledger.namespace).rows if key not in ledger.rows]
         self._journal.put(ledger)
+        self._unchecked.pop(ledger.namespace, None)
         self._keep(ledger, ledger.rows.values(), gone)
 
     def confirm(self, attested: Attested) -> None:
-        """Stores more receipts for the newest update of a ledger."""
+        """Stores further signatures for the newest update of a ledger."""
         ledger = self.of(attested.update.namespace)
         if ledger.head is None or digest(attested.update) != ledger.digest or ledger.head == attested:
             return

@@ -8,11 +8,12 @@ from dataclasses import replace
 
 from veil.chain.transactions.batching import Batcher
 from veil.channel.catching_up import CatchingUp
+from veil.channel.checking import Checking
 from veil.channel.collecting import Collecting, LedgerBehind, Taken, TooFewReceipts
 from veil.channel.drafting import ObjectChange, draft
 from veil.channel.ledger import Key
 from veil.channel.state import ChannelState
-from veil.errors import Refused, VeilError
+from veil.errors import Refused, Unavailable, Untrusted, VeilError
 from veil.types import Generation, NamespaceId, ObjectId, namespace_of
 from veil.wire.channel import ROWS_MAX, Attested, Row
 
@@ -38,6 +39,7 @@ class Proposing:
         self,
         *,
         state: ChannelState,
+        checking: Checking,
         collecting: Collecting,
         catching_up: CatchingUp,
         spread: Callable[[Attested], None],
@@ -47,6 +49,7 @@ class Proposing:
         self._members = state.members
         self._ledgers = state.ledgers
         self._signatures = state.signatures
+        self._checking = checking
         self._collecting = collecting
         self._catching_up = catching_up
         self._forks = state.forks
@@ -69,9 +72,14 @@ class Proposing:
             self._batchers[namespace] = Batcher(self._leave, most=ROWS_MAX, name="propose an update")
         return await self._batchers[namespace](change)
 
-    async def finish(self, proposal: Attested, *, insist: bool = False) -> None:
-        """Gets an update of any writer certified, and spreads it. Raises as :class:`veil.channel.collecting.Collecting` does."""
+    async def finish(self, proposal: Attested) -> None:
+        """Completes another writer's update, which a home node may have made up. Raises what its check and its receipts do."""
         self._forks.see(proposal)
+        await self._checking.check_origin(proposal, proposal.update.rows)
+        await self._certify(proposal)
+
+    async def _certify(self, proposal: Attested, *, insist: bool = False) -> None:
+        """Gets an update certified, and spreads it. Raises as :class:`veil.channel.collecting.Collecting` does."""
         certified, namespace = await self._collecting(proposal, insist=insist), proposal.update.namespace
         if self._is_known(certified):
             return  # another node has completed it, and spread it
@@ -123,7 +131,7 @@ class Proposing:
             own[drafted.update.rows] = drafted.outcomes
             proposal = Attested(update=drafted.update, signature=await self._signatures.write(drafted.update))
             try:
-                await self.finish(proposal, insist=insist)
+                await self._certify(proposal, insist=insist)
                 return drafted.outcomes
             except Taken as error:
                 insist = not await self._try_to_finish(error.instead)
@@ -141,7 +149,7 @@ class Proposing:
         """Completes another writer's update. True if it is then certified."""
         try:
             await self.finish(other)
-        except (Refused, TooFewReceipts) as error:
+        except (Refused, Unavailable, Untrusted) as error:
             log.info("update %d, which some home nodes hold, cannot be completed: %s", other.update.number, error.message)
             return False
         return True

@@ -6,7 +6,7 @@ A writer asks before anything is signed, so a write that finds too few is refuse
 import asyncio
 import logging
 
-from veil.channel.authority import Seat, majority
+from veil.channel.authority import Seat, standby_majority
 from veil.channel.members import Members
 from veil.errors import VeilError
 from veil.identity import peer_id_text
@@ -39,7 +39,7 @@ class StandbyQuorum:
     async def is_reached(self) -> bool:
         """True once a majority sees this node's standstill. It waits for that only while a majority answers."""
         now = asyncio.get_running_loop().time
-        until_s, needed = now() + NOTICED_WITHIN_S, majority(self._members.organisations())
+        until_s, needed = now() + NOTICED_WITHIN_S, standby_majority(self._members.organisations())
         while self._members.stands() and now() < until_s:
             answers = await self._ask()
             if sum(answers.values()) >= needed:

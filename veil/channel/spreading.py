@@ -87,7 +87,7 @@ class Spreading:
         self._forks.see(attested)
         ledger = self._ledgers.of(attested.update.namespace)
         if attested.update.number > ledger.number:
-            self._checking.check(attested)
+            await self._checking.check(attested, attested.update.rows)
             try:
                 self._ledgers.take(attested)
             except Conflict:

@@ -95,6 +95,8 @@ class ChannelSwitch:
     async def catch_up(self) -> None:
         """Returns once :attr:`has_ledgers` is true. The projection must have reached the chain's head."""
         self.follow_policy()
+        if self._channel is not None:
+            self._channel.note_chain_read()
         if self._channel is not None and not self._is_current:
             await self._channel.catching_up.after_absence()
 
@@ -138,6 +140,8 @@ class ChannelSwitch:
             self._channel = None
         if self._channel is None and (address := wanted or self._leftover_address()):
             self._channel = self._begin(Address(address))
+        if self._channel is not None and self._caught_up():
+            self._channel.note_chain_read()
         if self._channel is not None and self.is_standby and self._caught_up():
             self._follow_standstill(self._channel)
 

@@ -12,15 +12,12 @@ from veil.types import Address
 class Past:
     """Reads the tables as they were after ``block``.
 
-    Undo records reach back only to ``floor``. Any older block shows the same state as that one.
+    Undo records reach back only so far. Any older block shows the oldest state that they have.
     """
 
     def __init__(self, database: sqlite3.Connection, block: int) -> None:
         self._database = database
         self._tables = Tables(database)
-        floor = database.execute("SELECT value FROM meta WHERE name='floor'").fetchone()
-        self.is_exact = floor is None or block >= floor[0]
-        """True if the undo records reach back to ``block``. Otherwise reads show a later state."""
         self._block = block
 
     def read(self, table: Table, *key: Any) -> Row | None:

@@ -6,7 +6,7 @@ import pytest
 
 from veil.store.projection import Projection
 from veil.store.rows import BlockRow
-from veil.store.tables import RIGHTS, ROLES, UNDO_BLOCKS
+from veil.store.tables import RIGHTS
 from veil.types import Address, ClusterId
 
 pytestmark = pytest.mark.unit
@@ -44,21 +44,9 @@ def test_every_earlier_block_is_told_as_it_was(seed: int) -> None:
     after = write(projection, range(1, 60), random.Random(seed))
     for block, rights in after.items():
         past = projection.past(block)
-        assert past.is_exact
         for namespace in NAMESPACES:
             for owner in ACCOUNTS:
                 for account in ACCOUNTS:
                     row = past.read(RIGHTS, namespace, owner, account)
                     assert (row[3] if row else None) == rights.get((namespace, owner, account)), f"seed {seed}, block {block}"
-    projection.close()
-
-
-def test_what_is_too_old_to_be_told_says_so() -> None:
-    projection = Projection(None, ClusterId(bytes(32)))
-    newest = 2 * UNDO_BLOCKS
-    write(projection, range(1, newest), random.Random(1))
-    assert not projection.past(1).is_exact
-    assert projection.past(newest - 1).is_exact
-    assert projection.past(newest + 5).is_exact, "a block that is not here yet"
-    assert projection.past(1).read(ROLES, b"", "") is None
     projection.close()

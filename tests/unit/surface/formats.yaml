@@ -27,7 +27,7 @@ files:
   # XFS, mounted at share/: guests' files. A folder in claims/ can be a link to share/claims/
   - { name: share.img, version: 1, since: "0.9.0" }
   # SQLite: the ledgers of a state channel, and what the operator signed in it; migrated step by step
-  - { name: channel-….db, version: 1, since: "e95d518" }
+  - { name: channel-….db, version: 2, since: "0.10.0" }
   # SQLite: what the chain says; another version's is rebuilt, and so is one that a node wrote while it was older than the least version
   # 0.8.0 adds the table `deleted` in the same version: it begins empty, so that a node keeps what only this file has of objects
   # It also adds `notices`, which stays empty until the least version is 0.8.0

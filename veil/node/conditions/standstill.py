@@ -13,7 +13,7 @@ from pathlib import Path
 
 from veil.chain.missing_blocks import MissingBlocks
 from veil.chain.standstill import Standstill
-from veil.channel.authority import majority, organisation_seats
+from veil.channel.authority import organisation_seats, standby_majority
 from veil.errors import ChainUnavailable, VeilError
 from veil.light_client.client import LightClient
 from veil.light_client.majority import SeatMajority
@@ -154,7 +154,7 @@ def _reaches_majority(projection: Projection, mesh: Mesh) -> bool:
     """True if this node reaches a majority of the organisations. In a standby channel only their seats sign, and count."""
     if has_standby_channel(projection.policy()):
         seats = organisation_seats(projection)
-        return len({seat.peer for seat in seats} & _live_peers(mesh)) >= majority(seats)
+        return len({seat.peer for seat in seats} & _live_peers(mesh)) >= standby_majority(seats)
     return 2 * len(_silent_organisations(projection, mesh)) < len({node.organisation for node in _full_members(projection)})
 
 

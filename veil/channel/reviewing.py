@@ -1,0 +1,76 @@
+"""Judges the ledgers that a node has stored, by the chain as it is now.
+
+Releases before 0.10.0 stored a ledger without checking its writer's present right. Such a ledger counts only if the namespace's
+owner stands behind its writer. Otherwise it is set aside: it stays in the journal, and returns if that account gets the right.
+"""
+
+import logging
+from contextlib import suppress
+
+from veil.channel.authority import Authority
+from veil.channel.checking import Checking, newest_block_in
+from veil.channel.drafting import is_recorded
+from veil.channel.ledger import Ledger
+from veil.channel.state import ChannelState
+from veil.errors import StorageUnavailable
+from veil.types import Address
+
+log = logging.getLogger(__name__)
+
+
+class Reviewing:
+    """Reviews one node's ledgers. The projection must have reached the chain's head."""
+
+    def __init__(self, state: ChannelState, checking: Checking) -> None:
+        self._projection = state.projection
+        self._members = state.members
+        self._ledgers = state.ledgers
+        self._signatures = state.signatures
+        self._checking = checking
+
+    def review(self) -> None:
+        """Accepts or sets aside each unchecked ledger, and forgets those that have served.
+
+        The next call repeats what a full disk refuses.
+        """
+        for ledger in self._ledgers.unchecked():
+            assert ledger.head is not None, "a stored ledger without an update"
+            writer = self._signatures.writer_of(ledger.head.update, ledger.head.signature)
+            if writer is not None and self._owner_stands_behind(ledger, writer):
+                with suppress(StorageUnavailable):
+                    self._ledgers.adopt(ledger)
+            elif self._ledgers.set_aside(ledger.namespace):
+                log.warning("the ledger of 0x%s is set aside: %s may not write there", ledger.namespace.hex(), writer)
+        for ledger in self._ledgers.all():
+            if self._has_served(ledger):
+                with suppress(StorageUnavailable):
+                    self._ledgers.forget(ledger.namespace)
+
+    def _owner_stands_behind(self, ledger: Ledger, writer: Address) -> bool:
+        """True if the writer has its right from the present owner.
+
+        A channel that is always on has the only copy of its objects, and they must outlast a former editor or owner. So there it
+        is enough that the writer had a right, or that a home node which may write has signed, in the namespace's present life.
+        """
+        assert ledger.head is not None, "a stored ledger without an update"
+        update = ledger.head.update
+        present = Authority(self._projection, self._members.block)
+        if self._checking.may_write(writer, update) or present.has_held_owners_role(ledger.namespace, writer):
+            return True
+        if self._members.is_standby or update.block < self._projection.life_block(ledger.namespace):
+            return False
+        is_vouched = any(self._checking.may_write(signer, update) for signer in self._checking.receivers(ledger.head))
+        is_of_the_past = newest_block_in(ledger.rows.values()) <= self._members.block
+        return is_of_the_past and (is_vouched or present.was_given_rights(ledger.namespace, writer))
+
+    def _has_served(self, ledger: Ledger) -> bool:
+        """True if the chain says all that the ledger says, and a new member would refuse it.
+
+        The next update would build on that ledger, so such a member could neither write nor sign it. Its numbers are of a series
+        that has ended: with its standstill, or with an earlier life of the namespace.
+        """
+        assert ledger.head is not None, "a stored ledger without an update"
+        series_block = self._members.block if self._members.is_standby else self._projection.life_block(ledger.namespace)
+        if ledger.head.update.block >= series_block or self._checking.writer_counts(ledger.head):
+            return False
+        return all(is_recorded(row, self._projection) for row in ledger.rows.values())
