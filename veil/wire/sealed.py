@@ -91,7 +91,8 @@ def make_part(
 ) -> SealedPart:
     """Seals ``plaintext`` under ``key``, and the key to each home node.
 
-    ``shares`` are in committee order, each sealed to its member.
+    ``shares`` are in committee order, each sealed to its member. Only 48 bits of the nonce are random, so ``key`` must not seal
+    many plaintexts.
     """
     nonce = name_of(object_id, piece) + random(SecretBox.NONCE_SIZE - NAME_BYTES)
     return SealedPart(
@@ -103,6 +104,16 @@ def make_part(
         shares=tuple(shares),
         homes=tuple((home, seal(home, life + key.reveal())) for home in homes),
     )
+
+
+def make_keyless_part(plaintext: bytes, key: Secret, object_id: ObjectId) -> SealedPart:
+    """Seals ``plaintext`` under a lasting ``key`` that its readers already have.
+
+    Such a key needs a wholly random nonce, so the box does not name its object, and the plaintext has to. A copy of the box gets
+    no key, because the part carries none.
+    """
+    box = bytes(SecretBox(key.reveal()).encrypt(pad(plaintext), random(SecretBox.NONCE_SIZE)))
+    return SealedPart(piece="template", object_id=object_id, epoch=0, threshold=1, box=box, shares=(), homes=())
 
 
 def open_part(part: SealedPart, key: Secret) -> bytes:

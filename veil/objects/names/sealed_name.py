@@ -11,7 +11,7 @@ from veil.wire.codec import decode, encode
 from veil.wire.names import is_name_of
 from veil.wire.objects import Envelope, SealedName, SealedPart
 from veil.wire.placement.next_run import LABEL_NEXT_RUN
-from veil.wire.sealed import make_part, open_part
+from veil.wire.sealed import make_keyless_part, open_part
 
 PUBLIC_LABELS = {"Namespace": (f"{PREFIX}enforce", automatic.LABEL), "Workload": (*BOUND_LABELS, LABEL_NEXT_RUN)}
 """Nodes without the key act on these labels."""
@@ -29,9 +29,7 @@ def public_labels(kind: str, labels: dict[str, str], key: NameKey | None) -> dic
 
 
 def seal_name(name: SealedName, of: ObjectId, key: NameKey) -> bytes:
-    return encode(
-        make_part(encode(name), key.content_key, piece="template", object_id=of, epoch=0, threshold=1, shares=(), homes=())
-    )
+    return encode(make_keyless_part(encode(name), key.content_key, of))
 
 
 def open_name(part: SealedPart, envelope: Envelope, key: NameKey) -> SealedName:
