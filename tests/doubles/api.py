@@ -27,6 +27,7 @@ from veil.objects.metadata.notes import ObjectNotes
 from veil.runtime.ports import ExecSession
 from veil.store.objects import RV_BLOCK, ObjectStore
 from veil.types import LogOptions, Obj, SystemClock
+from veil.wire.aliases import NameKey
 from veil.wire.compatibility import ReleaseFeature
 
 
@@ -37,6 +38,8 @@ class FakeWriter:
         self.faults: list[VeilError] = []
         self.lacking: set[ReleaseFeature] = set()
         self.seals = True
+        self.has_hidden_names = False
+        self.name_key: NameKey | None = None
         self.applied: list[Obj] = []
         self.deleted: list[Obj] = []
         self.cordoned: list[tuple[str, bool]] = []
@@ -48,6 +51,12 @@ class FakeWriter:
 
     def seals_by_default(self) -> bool:
         return self.seals
+
+    def hides_names(self, namespace: str) -> bool:
+        return self.has_hidden_names
+
+    def public_name(self, kind: str, namespace: str, name: str) -> str:
+        return self.name_key.alias(kind, name) if self.name_key else name
 
     def has(self, feature: ReleaseFeature) -> bool:
         return feature not in self.lacking

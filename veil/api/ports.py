@@ -22,6 +22,14 @@ class ObjectWriter(Protocol):
         """True if the cluster's policy makes new Workloads confidential."""
         ...
 
+    def hides_names(self, namespace: str) -> bool:
+        """True if the chain has the namespace's objects under aliases."""
+        ...
+
+    def public_name(self, kind: str, namespace: str, name: str) -> str:
+        """Returns what the chain calls an object: its alias if this node has the key to hidden names, and else ``name``."""
+        ...
+
     def has(self, feature: ReleaseFeature) -> bool:
         """True if the cluster's least version has the feature."""
         ...

@@ -460,7 +460,7 @@ class Verbs:
         new = with_annotated_fields(unmasked(new, live), live)
         new = {**new, "metadata": with_own_annotations(new["metadata"], live["metadata"] if live else {})}
         new, sealing_warnings = self._decide_sealing(new, live)
-        security = PodSecurity(self._store, caller, new["metadata"].get("namespace", ""), as_editor=is_marked(new))
+        security = PodSecurity(self._store, self._writer, caller, new["metadata"].get("namespace", ""), as_editor=is_marked(new))
         new = security.marked(new, live)
         if kind.stored == "GitSource":
             new = with_finalizer(new)

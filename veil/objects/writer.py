@@ -163,6 +163,12 @@ class ChainWriter:
     def seals_by_default(self) -> bool:
         return seals_by_default(self._projection.policy())
 
+    def hides_names(self, namespace: str) -> bool:
+        return bool(self._projection.names.fingerprint(namespace_id(namespace)))
+
+    def public_name(self, kind: str, namespace: str, name: str) -> str:
+        return self._projection.names.public_name(kind, namespace, name)
+
     def has(self, feature: ReleaseFeature) -> bool:
         return feature.is_in(least_version_in(self._projection.policy()))
 

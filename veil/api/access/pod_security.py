@@ -9,18 +9,18 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 
 from veil.access.rules import ApiAction
-from veil.api.ports import Caller
+from veil.api.access.host_uses import HostUses, as_workload
+from veil.api.ports import Caller, ObjectWriter
 from veil.client.kinds import GROUP
 from veil.errors import Forbidden
 from veil.gitops import editors
 from veil.gitops.owned_fields import FROM_GIT, lists_fields
 from veil.manifest import autoscalers, own_names
 from veil.manifest.backups import backup_rules
-from veil.manifest.claims import as_own, claims_of
-from veil.manifest.kubernetes.cronjobs import LABEL_CRONJOB, workload_for
+from veil.manifest.claims import claims_of
+from veil.manifest.kubernetes.cronjobs import LABEL_CRONJOB
 from veil.manifest.kubernetes.forms import FORMS
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
-from veil.manifest.references import references
 from veil.manifest.validation.lost_limits import is_run, zero_sizes
 from veil.manifest.validation.pod_security import (
     BASELINE,
@@ -38,6 +38,7 @@ from veil.objects import revisions
 from veil.rollout.instance import desired_of, observed_of
 from veil.store.objects import ObjectStore
 from veil.types import Obj
+from veil.wire.aliases import is_alias
 
 NAMED_MAX = 5
 """How many workloads a warning names."""
@@ -46,8 +47,12 @@ NAMED_MAX = 5
 class PodSecurity:
     """Judges one request in one namespace. With ``as_editor`` the caller acts for an editor."""
 
-    def __init__(self, store: ObjectStore, caller: Caller, namespace: str, *, as_editor: bool = False) -> None:
+    def __init__(
+        self, store: ObjectStore, writer: ObjectWriter, caller: Caller, namespace: str, *, as_editor: bool = False
+    ) -> None:
         self._store = store
+        self._writer = writer
+        self._uses = HostUses(writer, namespace)
         self._caller = caller
         self._name = namespace
         self._as_editor = as_editor
@@ -85,6 +90,8 @@ class PodSecurity:
             return (f"this GitSource has an editor's Pod Security until an operator removes its label {editors.AS_EDITOR}",)
         if live is not None and _adds_nothing(new, live):
             return ()
+        if live is None:
+            self._check_new_name(new["metadata"]["name"])
         if live is None and self._is_editor and (sizes := zero_sizes(new)):  # any writer can label a Workload as a run
             raise Forbidden(sizes[0].message)
         level = level_of(self._namespace)
@@ -101,6 +108,8 @@ class PodSecurity:
 
     def check_claim(self, name: str) -> None:
         """Raises Forbidden if the caller may not replace the data of that claim."""
+        if self._store.find(CLAIM, self._name, name) is None:
+            self._check_new_name(name)
         if self._is_confined:
             self._check_unused({"kind": CLAIM, "metadata": {"name": name}})
 
@@ -112,6 +121,11 @@ class PodSecurity:
         if self._is_confined:
             raise self._refusal(f"{name} has {', '.join(violations(workload))}") if workload else _unknown_template_error(name)
         return lambda: not self._is_confined
+
+    def _check_new_name(self, name: str) -> None:
+        """Raises Forbidden if an editor would create an object under an alias, past every rule that goes by its name."""
+        if is_alias(name) and self._is_editor and self._writer.hides_names(self._name):
+            raise Forbidden(f"{name} is an alias. Use the object's name, or have an operator do this")
 
     def _is_run(self, obj: Obj, level: str) -> bool:
         """True if the object asks for no more than its CronJob, which keeps running under a new level."""
@@ -128,7 +142,7 @@ class PodSecurity:
     def _check_unused(self, obj: Obj) -> None:
         """Raises Forbidden if a host workload reads the object, shares a claim with it, or is scaled by it."""
         with suppress(*MALFORMED):  # only what is read from annotations can be malformed, and the schema refuses that
-            if obj["kind"] not in ("ConfigMap", "Secret", CLAIM, autoscalers.KIND) and not claims_of(_as_workload(obj), 0):
+            if obj["kind"] not in ("ConfigMap", "Secret", CLAIM, autoscalers.KIND) and not claims_of(as_workload(obj), 0):
                 return
         if obj["kind"] != autoscalers.KIND and not all(map(template_in, self._store.list("CronJob", self._name))):
             raise Forbidden(
@@ -137,7 +151,7 @@ class PodSecurity:
             )
         for workload in self._host_workloads():
             with suppress(*MALFORMED):  # no node runs such a template
-                if used := _used_by(workload, obj):
+                if used := self._uses.used_by(workload, obj):
                     name, faults = workload["metadata"]["name"], ", ".join(violations(workload))
                     raise self._refusal(f"{used} belongs to {name}, which has {faults}")
 
@@ -216,29 +230,7 @@ def _readings(obj: Obj) -> Iterator[Obj]:
         if form.stored == obj["kind"] and form.holds(obj):
             yield form.read(form.show({name: part for name, part in obj.items() if name != "status"}))
     if obj["kind"] == "CronJob":
-        yield from _readings(_as_workload(obj))
-
-
-def _as_workload(obj: Obj) -> Obj:
-    return workload_for(obj, obj["metadata"]["name"]) if obj["kind"] == "CronJob" else obj
-
-
-def _used_by(host: Obj, obj: Obj) -> str:
-    """Names what a host workload would get from ``obj``; empty for nothing."""
-    kind, name, host = obj["kind"], obj["metadata"]["name"], _as_workload(host)
-    if kind in WITH_TEMPLATES:
-        claims = [claim for claim in claims_of(_as_workload(obj), 0) if _names(host, CLAIM, claim)]
-        claims += [claim for claim in claims_of(host, 0) if _names(_as_workload(obj), CLAIM, claim)]
-        return f"{CLAIM} {claims[0]}" if claims else ""
-    is_used = autoscalers.target_name(obj) == host["metadata"]["name"] if kind == autoscalers.KIND else _names(host, kind, name)
-    return f"{kind} {name}" if is_used else ""
-
-
-def _names(workload: Obj, kind: str, name: str) -> bool:
-    """True if the template names that object, or if it is the own claim of any replica."""
-    if kind == CLAIM and as_own(workload, name):
-        return True
-    return any((reference.kind, reference.name) == (kind, name) for reference in references(template_in(workload)))
+        yield from _readings(as_workload(obj))
 
 
 def _hooks(obj: Obj) -> set[tuple[str, ...]]:

@@ -54,7 +54,8 @@ class BackupRoutes:
 
     async def _restore(self, request: web.Request) -> web.Response:
         source, namespace, name = self._source_and_claim(request)
-        PodSecurity(self._backend.sources.store, self._backend.of(request).caller, namespace).check_claim(name)
+        sources = self._backend.sources
+        PodSecurity(sources.store, sources.writer, self._backend.of(request).caller, namespace).check_claim(name)
         if (confirm := request.query.get("confirm", "false")) not in ("true", "false"):
             raise InvalidInput(f"confirm: {confirm!r} is neither true nor false", hint="write confirm=true, or leave it out")
         return reply(await source.restore(namespace, name, request.query.get("at", ""), confirmed=confirm == "true"))

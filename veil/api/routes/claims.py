@@ -28,6 +28,6 @@ class ClaimRoutes:
         if "dryRun" in request.query:
             raise InvalidInput("dryRun: taking a claim back has no dry run", hint="`veil get pvc` changes nothing")
         sources, namespace, name = self._backend.sources, request.match_info["namespace"], request.match_info["name"]
-        PodSecurity(sources.store, self._backend.of(request).caller, namespace).check_claim(name)
+        PodSecurity(sources.store, sources.writer, self._backend.of(request).caller, namespace).check_claim(name)
         claim = await sources.writer.undelete(namespace, name)
         return reply(served(self._backend.caller, CLAIM, claim, sources.store))

@@ -39,7 +39,7 @@ async def answer(request: web.Request, backend: Backend, target: RequestTarget, 
         return reply(pod)
     if not caller.may(shell := action_on(replace(target, subresource="exec"), "create")):
         raise Forbidden(f'User "{caller.username}" cannot {shell}', hint="an ephemeral container is as good as a shell")
-    security = PodSecurity(store, caller, target.namespace)
+    security = PodSecurity(store, backend.sources.writer, caller, target.namespace)
     security.check_session(instance)
     added = _added(pod, dig(await _requested_pod(request, pod), ["spec", FIELD]) or [])
     admitted = [_admit(container, pod, security, options.validation) for container in added]

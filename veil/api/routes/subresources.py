@@ -114,7 +114,8 @@ class Subresources:
             if self._sources.uplinks is None:
                 raise NotFound("this node attaches to no uplinks")
             return await uplinks.respond(request, self._sources.uplinks, instance, self._backend.closing)
-        may_go_on = PodSecurity(self._sources.store, self._caller, instance["metadata"]["namespace"]).check_session(instance)
+        security = PodSecurity(self._sources.store, self._sources.writer, self._caller, instance["metadata"]["namespace"])
+        may_go_on = security.check_session(instance)
         if PERMIT in request:
             request[PERMIT].conditions.append(may_go_on)
         if target.subresource == "portforward":

@@ -43,6 +43,12 @@ class TaskWriter:
     def seals_by_default(self) -> bool:
         return self._writer.seals_by_default()
 
+    def hides_names(self, namespace: str) -> bool:
+        return self._writer.hides_names(namespace)
+
+    def public_name(self, kind: str, namespace: str, name: str) -> str:
+        return self._writer.public_name(kind, namespace, name)
+
     def has(self, feature: ReleaseFeature) -> bool:
         return self._writer.has(feature)
 

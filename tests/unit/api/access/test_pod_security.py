@@ -17,7 +17,8 @@ from veil.client.requests import APPLY, JSON_PATCH, MERGE
 from veil.manifest.kubernetes.cronjobs import LABEL_CRONJOB, workload_for
 from veil.manifest.validation.pod_security import AUDIT, ENFORCE, PREFIX, WARN
 from veil.objects import revisions
-from veil.types import Obj
+from veil.types import Obj, Secret
+from veil.wire.aliases import NameKey
 
 MAIN = {"name": "main", "image": "busybox", "resources": {"requests": {"cpu": "1", "memory": "64Mi"}}}
 PORTS = {"ports": [{"containerPort": 80, "hostPort": 8080}]}
@@ -30,6 +31,7 @@ OF_MACHINE: list[Obj] = [
     MOUNTING | {"volumes": [{"name": "v", "nfs": {"server": "192.0.2.1", "path": "/srv"}}]},
 ]
 HELLO = WORKLOADS.path("default", "hello")
+KEY = NameKey(Secret(bytes(32)))
 HOOK = {"veil.dev/backup": "daily", "veil.dev/backup-hook": '["id"]'}
 
 
@@ -121,6 +123,49 @@ async def test_what_a_host_workload_reads_is_closed(api: Asker, kind: str) -> No
         assert is_refused(await apply(api, used, "eve")), used
         assert (await apply(api, free, "eve"))[0] == 201
     assert is_refused(await api.ask("POST", CLAIMS.path("default", "used", "undelete"), user="eve"))
+
+
+def mounting(claim: str, name: str = "hello", **fields: Any) -> Obj:
+    return manifest("Pod", name, **MOUNTING, volumes=[{"name": "v", "persistentVolumeClaim": {"claimName": claim}}], **fields)
+
+
+@pytest.mark.parametrize("has_key", [True, False])
+@pytest.mark.parametrize("host_has_alias", [True, False])
+@pytest.mark.parametrize("kind", ["ConfigMap", "Secret", CLAIMS.kind])
+async def test_an_alias_opens_nothing_that_the_name_does_not(
+    api: Asker, served: FakeNode, kind: str, host_has_alias: bool, has_key: bool
+) -> None:
+    def called(name: str) -> Obj:
+        return a_claim(name) if kind == CLAIMS.kind else {"apiVersion": "v1", "kind": kind, "metadata": {"name": name}}
+
+    served.writer.name_key = KEY if has_key else None
+    hosts, editors = sorted(("used", KEY.alias(kind, "used")), reverse=host_has_alias)
+    reading = MAIN | {"envFrom": [{"secretRef" if kind == "Secret" else "configMapRef": {"name": hosts}}]}
+    host = mounting(hosts, hostIPC=True) if kind == CLAIMS.kind else manifest("Pod", hostIPC=True, containers=[reading])
+    assert (await apply(api, host))[0] == 201
+    assert is_refused(await apply(api, called(editors), "eve"))
+    if kind == CLAIMS.kind:
+        assert is_refused(await apply(api, mounting(editors, "other"), "eve"))
+        assert is_refused(await api.ask("POST", CLAIMS.path("default", editors, "undelete"), user="eve"))
+    if has_key:
+        assert (await apply(api, called("free"), "eve"))[0] == 201
+
+
+async def test_no_alias_opens_the_claim_of_a_host_workloads_replica(api: Asker, served: FakeNode) -> None:
+    served.writer.name_key = KEY
+    database = a_pod_owner("StatefulSet", data="1Gi")
+    database["spec"]["template"]["spec"]["hostPID"] = True
+    assert (await apply(api, database))[0] == 201
+    assert is_refused(await apply(api, mounting(KEY.alias(CLAIMS.kind, "data-db-7")), "eve"))
+
+
+async def test_only_an_operator_creates_an_object_under_an_alias(api: Asker, served: FakeNode) -> None:
+    alias = KEY.alias(CLAIMS.kind, "rows")
+    assert (await apply(api, a_claim(alias), "eve", "&dryRun=All"))[0] == 201, "with public names it is a name"
+    served.writer.has_hidden_names = True
+    assert (await apply(api, a_claim(alias), "eve"))[0] == 403
+    assert await api.code("POST", CLAIMS.path("default", alias, "undelete"), user="eve") == 403
+    assert (await apply(api, a_claim(alias), "root"))[0] == 201
 
 
 async def test_no_hook_or_restore_reaches_a_host_workload(api: Asker, served: FakeNode) -> None:
