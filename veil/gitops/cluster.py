@@ -65,14 +65,15 @@ class ObjectLookup(Protocol):
 
 
 def owned_by(operator: str, api: ObjectLookup) -> Callable[[str], Awaitable[bool]]:
-    """Returns a test of whether a namespace belongs to ``operator``.
+    """Returns a test of whether a namespace belongs to ``operator``, or to its organisation.
 
     Without an operator the controllers run outside a node, and the account that runs them owns all.
     """
 
     async def owns(namespace: str) -> bool:
         stored = await api.find(NAMESPACES, namespace) if operator else None
-        return not operator or ((stored or {}).get("status") or {}).get("owner", "").lower() == operator.lower()
+        accounts = ((stored or {}).get("status") or {}).get("ownerAccounts", ())
+        return not operator or operator.lower() in map(str.lower, accounts)
 
     return owns
 

@@ -15,6 +15,7 @@ from collections import Counter
 from collections.abc import Container
 from typing import NamedTuple, TypeVar
 
+from veil.access.access import Access
 from veil.errors import InvalidInput, MeshUnavailable, Unavailable, Untrusted, VeilError
 from veil.gitops.finalizer import terminating, with_finalizer
 from veil.identity import peer_id_text
@@ -41,7 +42,7 @@ from veil.store.names import find_stored, object_of
 from veil.store.objects import ObjectStore, WatchEvent
 from veil.store.projection import Projection
 from veil.store.rows import LogRow, NodeRow, ObjectRow
-from veil.store.tables import DELETED, LIVES, NAMESPACES, NODES
+from veil.store.tables import DELETED, LIVES, NAMESPACES, NODES, OWNER_ROLES, ROLES
 from veil.store.writer import NODE
 from veil.types import SHARDS, Clock, Digest, Obj, SystemClock, metadata_of, namespace_of, public_name, rfc3339
 from veil.wire.aliases import NameKey, is_alias
@@ -101,6 +102,7 @@ class ChainReader:
         self._projection = projection
         self._contents = contents
         self._mesh = mesh
+        self._access = Access(projection)
         self._done: dict[Key, tuple[Version, bool]] = {}
         self._due: dict[Key, None] = {}
         """The due objects: those whose stored form may differ from the chain's. The oldest change comes first."""
@@ -179,7 +181,8 @@ class ChainReader:
 
     def _mark_dependents_due(self, *, is_periodic: bool) -> None:
         """Marks the objects as due whose :meth:`_version` may have changed although their rows have not."""
-        revision, lendings = self._projection.revision_of(NAMESPACES, NODES, DELETED), self._contents.lendings
+        revision = self._projection.revision_of(NAMESPACES, NODES, DELETED, OWNER_ROLES, ROLES)
+        lendings = self._contents.lendings
         lent_as_of = (lendings, self._projection.revision_of(LIVES) if lendings else 0, self._projection.names.revision)
         kinds = ("Namespace", CLAIM) if is_periodic or revision != self._context_revision else ()
         for kind in ANCHORED_KINDS if lent_as_of != self._lent_as_of else kinds:
@@ -273,7 +276,12 @@ class ChainReader:
         lent_count, missing_annex = self._contents.lent_count(envelope), self._projection.with_annex(envelope).annex
         is_held = envelope.kind == CLAIM and held_claim(self._projection, envelope.namespace, envelope.name) is not None
         key_state = lent_count, self._contents.may_be_home(envelope), self._name_key(envelope) is not None
-        return (row.generation, row.template_generation, row.envelope, *key_state, missing_annex, is_held, *self._homes(row))
+        parties = row.owner, *self._owner_accounts(row), *self._homes(row)
+        return (row.generation, row.template_generation, row.envelope, *key_state, missing_annex, is_held, *parties)
+
+    def _owner_accounts(self, row: ObjectRow) -> list[str]:
+        """Returns the accounts whose nodes treat a Namespace as their own."""
+        return sorted(self._access.confirmed_owners(namespace_of(row.object_id))) if row.kind == KINDS["Namespace"] else []
 
     def _name_key(self, envelope: Envelope) -> NameKey | None:
         return self._projection.names.key(namespace_of(envelope.object_id)) if envelope.steering.sealed_name else None
@@ -348,6 +356,8 @@ class ChainReader:
         self._set_creation_time(obj, live, row.kind, row.object_id)
         if envelope.kind == "Namespace" and (homes := self._homes(row)):
             obj["spec"]["homePeers"] = homes
+        if envelope.kind == "Namespace":
+            obj["status"]["ownerAccounts"] = self._owner_accounts(row)
         if envelope.kind == "GitSource":
             obj = terminating(obj, rfc3339(self._clock.now_s())) if row.deleting else with_finalizer(obj)
         if envelope.kind == CLAIM:

@@ -364,12 +364,15 @@ class NodeSettings:
     )
     owners: tuple[str, ...] = setting(
         "VEIL_ALLOWED_OWNERS",
-        "accounts whose workloads this node accepts besides its operator's, comma separated; empty for all",
+        "accounts whose namespaces this node accepts besides its operator's, comma separated; empty for all",
         value.accounts,
         (),
     )
     quota: int = setting(
-        "VEIL_NODE_QUOTA", "the most replicas that this node accepts from one owner; 0 for any number", value.count, 0
+        "VEIL_NODE_QUOTA",
+        "the most replicas that this node accepts from one owner's namespaces; 0 for any number",
+        value.count,
+        0,
     )
     instances: int = setting(
         "VEIL_NODE_INSTANCES",

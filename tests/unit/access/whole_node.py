@@ -9,6 +9,7 @@ from collections.abc import AsyncIterator, Collection
 from contextlib import asynccontextmanager
 from itertools import count
 from pathlib import Path
+from typing import Any
 from unittest.mock import AsyncMock, Mock, patch
 
 from msgspec import inspect
@@ -260,7 +261,7 @@ class _Sessions:
 
 @asynccontextmanager
 async def whole_node(
-    directory: Path, *, secret_reserve_percent: int = 0, kind: type[Whole] = Whole, identity: Identity | None = None
+    directory: Path, *, kind: type[Whole] = Whole, identity: Identity | None = None, **other_settings: Any
 ) -> AsyncIterator[Whole]:
     """It answers, and does nothing by itself."""
     identity = identity or Identity.generate()
@@ -272,7 +273,7 @@ async def whole_node(
     settings = NodeSettings(
         directory=directory, name="here", rpc_urls=("http://chain.invalid",), contract=NOBODY, runtime="process"
     )
-    base = make_foundation(dataclasses.replace(settings, secret_reserve_percent=secret_reserve_percent))
+    base = make_foundation(dataclasses.replace(settings, **other_settings))
     base.chain.cluster = world.chain.cluster
     base.chain.endpoints.current = Mock(side_effect=ChainUnavailable("there is none"))  # type: ignore[method-assign]
     here = Binding(

@@ -107,6 +107,12 @@ def _placement(
     exposure: Exposure,
 ) -> PlacementService:
     settings, preset = base.settings, PRESETS[base.settings.preset]
+    allowed_owners = _allowed_owners(base)
+
+    def accepts(workload: ObjectId) -> bool:
+        if allowed_owners and allowed_owners.isdisjoint(state.view.access.confirmed_owners(namespace_of(workload))):
+            return False
+        return state.guests.admits(workload) and hosting.accepts(workload) and signed.accepts(workload)
 
     def reserve_for(workload: ObjectId) -> Figures | None:
         return reserve.amounts if reserve.percent and not state.viewpoint.owns(workload) else None
@@ -137,8 +143,7 @@ def _placement(
                 cost=settings.cost,
                 latencies_ms=dict(settings.latencies_ms),
                 quota=settings.quota,
-                owners=_allowed_owners(base),
-                accepts=lambda workload: state.guests.admits(workload) and hosting.accepts(workload) and signed.accepts(workload),
+                accepts=accepts,
                 gives=hosting.gives,
                 has_gpus=hosting.has_gpus,
                 refuses=hosting.refuses,

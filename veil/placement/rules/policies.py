@@ -97,8 +97,6 @@ class Traits:
     """The node's latency to each region; a region that is not here is the farthest."""
     quota: int = 0
     """How many replicas of one owner this node takes; 0 for any number."""
-    owners: frozenset[str] = frozenset()
-    """The accounts whose workloads the node accepts, as the chain has them; empty for all."""
     accepts: Callable[[ObjectId], bool] = lambda workload: True
     """True if the node may run workloads of this one's namespace for now."""
     gives: Callable[[ObjectId, MachineNeeds], bool] = lambda workload, needs: True
@@ -136,9 +134,7 @@ class CandidateState:
     holds_same: bool
     """True if it holds a replica of this generation of the workload already."""
     held_of_owner: int
-    """How many replicas of the workload's owner the node holds."""
-    owner: str = ""
-    """The account that owns the workload."""
+    """How many replicas the node holds for the owner of the workload's namespace."""
     closed: bool = False
     """True if the node takes nothing new for now, or nothing of that workload."""
     had_turn: bool = False
@@ -155,8 +151,6 @@ def manner_of(envelope: Envelope) -> Manner:
 def forbids(envelope: Envelope, traits: Traits, state: CandidateState) -> bool:
     """True if this node may not take one more replica of that workload, whatever room it has. Asked again at each offer."""
     if state.closed or (envelope.anti_affinity and state.holds_same):
-        return True
-    if traits.owners and state.owner not in traits.owners:
         return True
     return traits.quota > 0 and state.held_of_owner >= traits.quota
 

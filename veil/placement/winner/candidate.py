@@ -251,8 +251,9 @@ class Candidate:
     ) -> CandidateState:
         held = [binding for binding in self._holdings.bindings() if binding.state != "superseded" and binding.key != besides]
         replicas = Counter(binding.object_id for binding in held)
-        workloads = filter(None, (find_workload(self.local.view, object_id) for object_id in replicas))
-        owned = [other.object_id for other in workloads if other.owner == workload.owner]
+        traits = self.local.traits
+        existing = [object_id for object_id in replicas if traits.quota and find_workload(self.local.view, object_id)]
+        owned = [object_id for object_id in existing if traits.borrower(object_id) == traits.borrower(workload.object_id)]
         return CandidateState(
             left_over=left_over,
             since_last_s=self._since_last_s(workload.owner),
@@ -261,7 +262,6 @@ class Candidate:
             )
             or (workload.envelope.steering.once and self.finished.has(workload)),  # the committee still counts that replica
             held_of_owner=sum(replicas[object_id] for object_id in owned),
-            owner=workload.owner,
             closed=room.closed or self._is_kept_off(workload.object_id) or not self.local.traits.accepts(workload.object_id),
         )
 

@@ -78,4 +78,4 @@ class FakeApi:
 
     async def find(self, resource: Resource, name: str, namespace: str = "") -> Obj | None:
         assert (resource, namespace) == (NAMESPACES, "")
-        return {"status": {"owner": self._owners[name]}} if name in self._owners else None
+        return {"status": {"owner": "0xRole", "ownerAccounts": [self._owners[name]]}} if name in self._owners else None

@@ -33,14 +33,6 @@ def test_bin_packing_goes_by_what_is_asked_and_spreading_wants_the_emptiest():
     assert score(envelope("Spread"), Traits(), full) > score(envelope("Spread"), Traits(), empty)
 
 
-@pytest.mark.parametrize("policy", POLICIES)
-def test_some_owners_workloads_alone(policy):
-    theirs, others = replace(STANDING, owner="0xA"), replace(STANDING, owner="0xB")
-    assert score(envelope(policy), Traits(owners=frozenset({"0xA"})), others) == NEVER
-    assert score(envelope(policy), Traits(owners=frozenset({"0xA"})), theirs) != NEVER
-    assert score(envelope(policy), Traits(), others) != NEVER
-
-
 def test_priority_comes_before_turn_and_turn_before_chance():
     robin = envelope("PriorityRoundRobin")
     first_just_had_one = score(robin, Traits(priority=0), replace(STANDING, since_last_s=0.0))

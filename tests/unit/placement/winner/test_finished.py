@@ -85,7 +85,7 @@ async def test_a_node_whose_success_the_committee_remembers_stands_in_for_no_oth
         workload, first, member = await succeeded_on_every_node(cluster, once=True)
         member.service.release(first)
         (lacking,) = [one for one in cluster.members if one is not member and not one.held()]
-        lacking.service.local.traits = Traits(owners=frozenset({"another"}))
+        lacking.service.local.traits = Traits(accepts=lambda workload: False)
         await cluster.scale(workload, 3)
         await asyncio.sleep(60)
         assert not member.held()

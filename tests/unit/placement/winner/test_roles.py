@@ -488,6 +488,17 @@ def test_what_policy_forbids_by_now_is_refused_at_the_offer(table, traits):
     assert (decline.reason, decline.replicas) == (reasons.CAPACITY_SHORT, (3, 4))
 
 
+@pytest.mark.parametrize("has_one_owner", [True, False])
+def test_the_quota_goes_by_the_namespaces_owner_and_not_by_the_account_that_wrote(table, has_one_owner):
+    winner = Winner(table, traits=Traits(quota=1, borrower=lambda workload: "lab" if has_one_owner else workload.hex()))
+    (first,) = winner.offer()
+    table.workload = Workload("other", 1, SMALL, table.peers[:3], 2)
+    table.view.add(*table.workload.rows())
+    table.round = RoundId(b"round number two")
+    (second,) = winner.offer()
+    assert (isinstance(first, Accept), isinstance(second, Accept)) == (True, not has_one_owner)
+
+
 @pytest.mark.parametrize("accepts", [True, False])
 def test_a_namespace_that_the_node_does_not_accept_is_refused_as_what_does_not_fit(table, accepts):
     (answer,) = Winner(table, traits=Traits(accepts=lambda workload: accepts)).offer()
