@@ -233,6 +233,7 @@ class Duties:
         state, coordinates = self._parts.state, self._parts.work.placement.coordinates
         drop_foreign_instances(state.store, coordinates, state.viewpoint.may_show)
         state.reports.drop_unheard(coordinates, state.viewpoint.is_home, self._parts.protocols.viewing.lists)
+        state.reports.former_holders.review()
 
     async def _sync_services(self) -> None:
         traffic = self._parts.traffic

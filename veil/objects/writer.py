@@ -66,7 +66,18 @@ from veil.wire.codec import decode, encode, sha256
 from veil.wire.compatibility import ReleaseFeature
 from veil.wire.datasets import dataset_digests
 from veil.wire.forms import WrittenEnvelope
-from veil.wire.objects import BODY_MAX_BYTES, KINDS, Annex, Body, DemandEnvelope, Envelope, Resources, SealedName, same_template
+from veil.wire.objects import (
+    BODY_MAX_BYTES,
+    KINDS,
+    Annex,
+    Body,
+    DemandEnvelope,
+    Envelope,
+    Resources,
+    SealedName,
+    namespace_id,
+    same_template,
+)
 from veil.wire.policy import least_version_in, seals_by_default
 
 log = logging.getLogger(__name__)

@@ -18,7 +18,7 @@ from veil.types import Address, Digest, Epoch, Figures, Generation, NamespaceId,
 from veil.wire.nodes import KeyEpoch
 from veil.wire.objects import Envelope
 from veil.wire.peers.status import StatusDetails
-from veil.wire.placement.rounds import InstanceStatus
+from veil.wire.placement.rounds import InstanceStatus, Leaf
 from veil.wire.policy import ClusterPolicy
 
 
@@ -292,12 +292,23 @@ class CapacityPort(Protocol):
     def release(self, key: ReplicaKey) -> None: ...
 
 
+class EndedClaimRecord(Protocol):
+    """Remembers the claims that have ended for good (:class:`veil.node.instances.ended_claims.EndedClaims`)."""
+
+    def has(self, leaf: Leaf) -> bool: ...
+
+    def note_stop(self, leaf: Leaf) -> None: ...
+
+
 class ReportPort(Protocol):
     """Shows what this node hears of replicas."""
 
     def report(self, object_id: ObjectId, generation: Generation, replica: int, status: InstanceStatus) -> None:
         """Shows the status of a replica that has no node."""
         ...
+
+    @property
+    def ended_claims(self) -> EndedClaimRecord: ...
 
     def report_held(self, holder: Holder, status: InstanceStatus, details: StatusDetails | None) -> None: ...
 

@@ -50,7 +50,7 @@ from veil.placement.effects import (
     SendStatus,
     TakeTurn,
 )
-from veil.placement.gate.claims import ReplicaClaim, is_listed, needs_endorsements
+from veil.placement.gate.claims import is_listed, needs_endorsements
 from veil.placement.holder import Holder
 from veil.placement.liveness import MeshLiveness
 from veil.placement.local import Local
@@ -72,7 +72,7 @@ from veil.wire.codec import decode, decode_one_of, encode
 from veil.wire.peers.status import HeldRecords, StatusDetails, StatusRecord
 from veil.wire.placement.holders import EndorsedHolding, Holding, HoldingHeard
 from veil.wire.placement.holdings import HoldingsAnswer, HoldingsQuestion
-from veil.wire.placement.rounds import AnyBound, InstanceStatus, Leaf, MessageBundle, Renew
+from veil.wire.placement.rounds import AnyBound, InstanceStatus, Leaf, MessageBundle
 from veil.wire.placement.takeovers import OfferedPlaces, PoolWanted
 from veil.wire.signed import Signed
 
@@ -282,9 +282,7 @@ class PlacementService:
 
     def admit(self, sender: PeerId, record: StatusRecord) -> Holder | None:
         """Returns ``sender`` as a holder if the gate admits its record. That renews no lease."""
-        if not isinstance(renew := record.report, Renew):
-            return None
-        return self._core.statuses.gate.admit(sender, ReplicaClaim(renew.bound, record.endorsements), is_moving=renew.moving)
+        return self._core.statuses.admit(sender, record)
 
     def records_of(self, namespace: NamespaceId) -> tuple[StatusRecord, ...]:
         """Returns the records of this node's replicas in a namespace, as coordinators get them."""

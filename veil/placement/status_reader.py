@@ -8,6 +8,7 @@ from veil.placement.coordinator.waiting.room import RoomNews
 from veil.placement.effects import Effects, Show
 from veil.placement.gate.claims import ReplicaClaim
 from veil.placement.gate.holders import HolderGate
+from veil.placement.holder import Holder
 from veil.placement.log.leaves import key_of
 from veil.placement.ports import ReportPort
 from veil.placement.reasons import STOPPED
@@ -49,6 +50,13 @@ class StatusReader:
             reply, counts = None, self._show_waiting(sender, record.report, is_queued=record.is_queued)
         return StatusAck(is_kept=counts and not is_late and self.inbox.keep(sender, record), reply=reply)
 
+    def admit(self, sender: PeerId, record: StatusRecord) -> Holder | None:
+        """Returns ``sender`` as a holder if the gate admits its record, and its claim has not ended. That renews no lease."""
+        renew = record.report
+        if not isinstance(renew, Renew) or self._reports.ended_claims.has(renew.bound.leaf):
+            return None
+        return self.gate.admit(sender, ReplicaClaim(renew.bound, record.endorsements), is_moving=renew.moving)
+
     def show(self, waiting: Show) -> None:
         """Shows why a replica waits, as reported by this node's coordinator or by another."""
         self.on_waiting(waiting.key, waiting.is_queued)
@@ -88,6 +96,8 @@ class StatusReader:
         is_retired = self._leases.is_retired(key) and self._coordinator.shards.is_acting(shard_of(key.object_id))
         claim = ReplicaClaim(renew.bound, record.endorsements)
         if renew.status.reason == STOPPED:
+            if self.gate.is_valid(sender, claim):
+                self._reports.ended_claims.note_stop(claim.leaf)
             if is_free := self.gate.release(sender, claim):
                 self._reports.unheld(key, is_revoked=False)
             if is_free and lease is None and not is_retired and key not in self._coordinator.backlog:

@@ -13,10 +13,13 @@ from veil.durable import replace_file
 from veil.errors import Forbidden, Unavailable, WireInvalid
 from veil.mesh.ports import Handler, Mesh
 from veil.node.homes.committee import alive_among
+from veil.node.instances.holders import wanted_among
 from veil.node.peers.services import PERIOD_S
+from veil.node.view import NodeView
 from veil.placement.holder import Holder
+from veil.placement.rules.eligibility import find_workload
 from veil.store.projection import Projection
-from veil.types import Clock, NamespaceId, PeerId, namespace_of
+from veil.types import Clock, Generation, NamespaceId, ObjectId, PeerId, ReplicaKey, namespace_of
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.objects import KINDS
 from veil.wire.peers.services import NAMES_DEPOSIT, STANDBY_NAMES, HeldReplica, NamesDeposit, StandbyAnswer, StandbyQuestion
@@ -52,6 +55,7 @@ class NamesKeeper:
         self._folder = directory / FOLDER
         self._mesh = mesh
         self._projection = projection
+        self._view = NodeView(projection, key_epoch=lambda: None)
         self._clock = clock
         self._admit = admit
         self._reports: dict[NamespaceId, _Reports] = {}
@@ -94,10 +98,25 @@ class NamesKeeper:
         reports.by_holder[sender] = now_s, held
         if now_s - reports.since_s < LISTEN_S:
             return b""
-        replicas = tuple(replica for _, reported in reports.by_holder.values() for replica in reported)
+        replicas = self._still_wanted([replica for _, reported in reports.by_holder.values() for replica in reported])
+        if all(replica.peer != sender for replica in replicas):
+            return b""
         deposit = self._read_deposit(namespace)
         is_known = deposit is not None and sha256(deposit.box) == question.known
         return encode(StandbyAnswer(replicas=replicas, deposit=None if is_known else deposit))
+
+    def _still_wanted(self, replicas: list[HeldReplica]) -> tuple[HeldReplica, ...]:
+        """Returns the replicas without those of former holders, as far as the chain and the other reports show."""
+        by_workload: dict[ObjectId, dict[ReplicaKey, bool]] = {}
+        for replica in replicas:
+            key = _key_of(replica)
+            by_workload.setdefault(key.object_id, {})[key] = replica.is_ready
+        wanted: set[ReplicaKey] = set()
+        for workload_id, serving in by_workload.items():
+            workload = find_workload(self._view, workload_id)
+            if workload is not None and not workload.has_ended:
+                wanted.update(wanted_among(serving, workload.generation, workload.envelope.replicas))
+        return tuple(replica for replica in replicas if _key_of(replica) in wanted)
 
     def _admitted_replicas(self, sender: PeerId, question: StandbyQuestion) -> list[HeldReplica]:
         held = {}
@@ -120,3 +139,7 @@ class NamesKeeper:
             return decode(self._path(namespace).read_bytes(), NamesDeposit)
         except (FileNotFoundError, WireInvalid):
             return None
+
+
+def _key_of(replica: HeldReplica) -> ReplicaKey:
+    return ReplicaKey(ObjectId(replica.object_id), Generation(replica.generation), replica.replica)

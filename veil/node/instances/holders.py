@@ -7,7 +7,7 @@ An Instance's status also names a node, but only for people: it outlasts a resta
 
 import asyncio
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from typing import TypeVar
 
 from veil.errors import NotFound
@@ -97,6 +97,11 @@ class Holders:
 
     # what other parts ask
 
+    def has(self, holder: Holder) -> bool:
+        """True if the holder is listed with this very claim."""
+        place = self._by_workload.get(holder.key.object_id, {}).get(holder.key)
+        return place is not None and place[0].bound.leaf == holder.bound.leaf
+
     def find(self, instance: Obj) -> Holder | None:
         """Returns the holder of the place that the Instance shows: its own, or for a task its slot."""
         holder, key = self._by_leaf.get(leaf_of(instance)), replica_of(instance)
@@ -124,14 +129,11 @@ class Holders:
     def still_wanted(self, workload: ObjectId, generation: int, replicas: int) -> Places:
         """Returns :meth:`places_of` without the replicas that scaling or a finished rollout has ended.
 
-        A former holder can still claim those.
+        Their holders are listed for as long as they may take to stop.
         """
         places = self.places_of(workload)
-        numbers = counted(replicas, (key.replica for key in places if key.generation == generation))
-        present = {key: place for key, place in places.items() if key.generation == generation and key.replica in numbers}
-        if sum(status.ready or status.phase == "Succeeded" for _, status in present.values()) >= replicas:
-            return present
-        return present | {key: place for key, place in places.items() if key.generation < generation}
+        serving = {key: status.ready or status.phase == "Succeeded" for key, (_, status) in places.items()}
+        return {key: places[key] for key in wanted_among(serving, generation, replicas)}
 
     def runners_of(self, namespace: NamespaceId) -> Iterable[PeerId]:
         """Returns the nodes that hold a replica of the namespace."""
@@ -140,6 +142,15 @@ class Holders:
     def held_by(self, peer: PeerId) -> Iterable[ObjectId]:
         """Returns the workloads of which ``peer`` holds a replica."""
         return self._workloads_of.get(peer, ())
+
+
+def wanted_among(serving: Mapping[ReplicaKey, bool], generation: int, replicas: int) -> list[ReplicaKey]:
+    """Returns the replicas of one workload that neither scaling nor a finished rollout has ended, given whether each serves."""
+    numbers = counted(replicas, (key.replica for key in serving if key.generation == generation))
+    present = [key for key in serving if key.generation == generation and key.replica in numbers]
+    if sum(serving[key] for key in present) >= replicas:
+        return present
+    return present + [key for key in serving if key.generation < generation]
 
 
 def _leaf_of(holder: Holder) -> str:

@@ -23,7 +23,9 @@ from veil.manifest.kubernetes.task_pools import is_task
 from veil.manifest.values.conditions import StatusCondition, new_condition
 from veil.node.instances import once
 from veil.node.instances.containers import carry_over_containers, container_status
+from veil.node.instances.ended_claims import EndedClaims
 from veil.node.instances.events import USUAL, InstanceEvents
+from veil.node.instances.former_holders import FormerHolders
 from veil.node.instances.holders import Holders
 from veil.node.instances.location import leaf_of, replica_of
 from veil.node.instances.permissions import LIKE_FULL, with_permissions
@@ -101,6 +103,10 @@ class InstanceReports:
         self._heard_s: dict[tuple[str, str], float] = {}
         self._last_reports: dict[ObjectId, dict[tuple[int, int], LastReport]] = {}
         self.holders = Holders(self._silent_s)
+        self.ended_claims = EndedClaims(store, projection)
+        self.former_holders = FormerHolders(
+            store, self.holders, self.ended_claims, clock, is_home=is_home, lease_s=settings.lease_s
+        )
         self._details: dict[ReplicaKey, StatusDetails] = {}
         """The details that came with each last status. Nodes of 0.8.0 send none, and are asked for them."""
         self._failure_details: dict[ReplicaKey, tuple[str, str]] = {}
@@ -128,8 +134,12 @@ class InstanceReports:
         self._report(ReplicaKey(workload_id, generation, replica), status, bound, None)
 
     def report_held(self, holder: Holder, status: InstanceStatus, details: StatusDetails | None = None) -> None:
-        """Shows a holder's status."""
+        """Shows a holder's status. A former holder's replica shows as not ready, so that the controller still ends it."""
         key = holder.key
+        if self.former_holders.has(holder, status):
+            self._report(key, replace(status, ready=False), holder.bound, details)
+            self.holders.remove(key)
+            return
         self._report(key, status, holder.bound, details)
         _, bound = self._last_reports.get(key.object_id, {}).get(key[1:], (None, None))
         if bound is not None and bound.leaf == holder.bound.leaf:

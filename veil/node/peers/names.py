@@ -157,18 +157,21 @@ class KnownNames:
         }
 
     def runs(self, peer: PeerId, namespace: NamespaceId) -> bool:
-        """True if ``peer`` holds a replica of one of the namespace's workloads."""
+        """True if ``peer`` holds a replica of one of the namespace's workloads, and its work has not ended."""
         workloads = self._store.grouped("Workload", object_of)
-        return any(
-            namespace_of(workload_id) == namespace and workloads.of(workload_id) for workload_id in self._holders.held_by(peer)
-        )
+        for workload_id in self._holders.held_by(peer):
+            if namespace_of(workload_id) == namespace and workloads.of(workload_id):
+                places = self._holders.places_of(workload_id).values()
+                if any(holder.peer == peer and not status.has_ended for holder, status in places):
+                    return True
+        return False
 
     def ready(self, workload_id: ObjectId, unready: bool) -> tuple[ReadyReplica, ...]:
         """Returns a workload's ready replicas, as their holders report. ``unready``: also those that only run."""
         replicas = self._ready.get((workload_id, unready)) or tuple(
             ReadyReplica(peer=holder.peer, generation=key.generation, replica=key.replica)
             for key, (holder, status) in sorted(self._holders.places_of(workload_id).items())
-            if status.ready or (unready and status.phase == "Running")
+            if (status.ready and not status.has_ended) or (unready and status.phase == "Running")
         )
         if replicas:
             self._ready[workload_id, unready] = replicas

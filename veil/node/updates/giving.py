@@ -10,7 +10,6 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 
 from veil.errors import VeilError
-from veil.manifest.ending import WorkOutcome
 from veil.manifest.references import Objects, changeable_references, sealed_generation
 from veil.node.homes.committee import CommitteeLink, ShareHolders, alive_among
 from veil.node.homes.deposits import REPEAT_S
@@ -57,9 +56,9 @@ class KeyGiver:
             return encode(keys)
         key = key_of(report.bound.leaf)
         workload = find_workload(state.view, key.object_id)
-        if workload is not None and self._peer in state.view.homes(key.object_id) and not _has_ended(workload):
+        if workload is not None and self._peer in state.view.homes(key.object_id) and not workload.has_ended:
             place = state.reports.holders.still_wanted(key.object_id, workload.generation, workload.envelope.replicas).get(key)
-            if place is not None and place[0].peer == sender and place[1].phase not in ("Succeeded", "Failed"):
+            if place is not None and place[0].peer == sender and place[1].phase not in ("Succeeded", "Failed", "Terminating"):
                 with suppress(*_MALFORMED):
                     keys = await self._keys_for(place[0], workload)
         return encode(keys)
@@ -109,7 +108,7 @@ class KeyGiver:
         }
         ours = {namespace for namespace in namespaces if state.acting.of(namespace, compatibility.OBJECT_UPDATES) == self._peer}
         rows = (row for row in state.projection.objects(KINDS["Workload"]) if namespace_of(row.object_id) in ours)
-        return [workload for row in rows if (workload := find_workload(state.view, row.object_id)) and not _has_ended(workload)]
+        return [workload for row in rows if (workload := find_workload(state.view, row.object_id)) and not workload.has_ended]
 
     async def _deliver(self, member: PeerId, incarnation: int) -> None:
         for deposited in self._deposited.values():
@@ -122,11 +121,6 @@ class KeyGiver:
                 log.debug("a member has not taken the keys of changed objects: %s", error.message)
                 return  # a silent one must not hold up the next change
             deposited.delivered[member] = incarnation, self._clock.monotonic_s()
-
-
-def _has_ended(workload: AnchoredWorkload) -> bool:
-    ended = workload.envelope.steering.ended
-    return ended is not None and WorkOutcome(*ended).covers(workload.generation, workload.envelope.replicas)
 
 
 def _deposits(workload: AnchoredWorkload, keys: ObjectKeys, committee: ShareHolders) -> dict[PeerId, bytes]:

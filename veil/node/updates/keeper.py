@@ -67,6 +67,8 @@ class DepositKeeper:
         workload = find_workload(view, ObjectId(leaf.object_id))
         if workload is None or workload.generation != leaf.generation or leaf.replica >= workload.envelope.replicas:
             return b""
+        if workload.has_ended:
+            return b""
         if alive_among(self._state.mesh, view.homes(workload.object_id)) or not self._placement.hears_no_rival(leaf):
             return b""
         try:

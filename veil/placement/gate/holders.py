@@ -54,12 +54,16 @@ class HolderGate:
     def admit(self, sender: PeerId, claim: ReplicaClaim, *, is_moving: bool = False) -> Holder | None:
         """Returns ``sender`` as the replica's holder, or None. ``is_moving``: it wants to be replaced."""
         key = key_of(claim.leaf)
-        if claim.leaf.peer != sender or not self._counts(key, claim) or self._is_taken(key, claim):
+        if not self.is_valid(sender, claim) or self._is_taken(key, claim):
             return None
         self._before_restart.pop(key, None)
         self._contested_s.pop(key, None)
         self._admitted[key] = _Admission(claim, self.local.now(), is_moving)
         return Holder(proof=ADMITTED, key=key, bound=claim.bound)
+
+    def is_valid(self, sender: PeerId, claim: ReplicaClaim) -> bool:
+        """True if the claim is the sender's own and counts, even if another node has the replica now."""
+        return claim.leaf.peer == sender and self._counts(key_of(claim.leaf), claim)
 
     def release(self, sender: PeerId, claim: ReplicaClaim) -> bool:
         """Handles a node's report that it has stopped. True if that leaves the replica without a holder."""

@@ -15,6 +15,7 @@ from dataclasses import dataclass, replace
 from msgspec import structs
 
 from veil.errors import WireInvalid
+from veil.manifest.ending import WorkOutcome
 from veil.placement.ports import ClusterView
 from veil.placement.rules.ranking import ACTIVE
 from veil.store.envelopes import demand_in
@@ -44,6 +45,12 @@ class AnchoredWorkload:
     owner: str
     block: int
     seed: bytes
+
+    @property
+    def has_ended(self) -> bool:
+        """True if the chain says that this work is over."""
+        ended = self.envelope.steering.ended
+        return ended is not None and WorkOutcome(*ended).covers(self.generation, self.envelope.replicas)
 
 
 def find_workload(view: ClusterView, object_id: ObjectId) -> AnchoredWorkload | None:

@@ -387,6 +387,11 @@ class InstanceStatus(Message, frozen=True, tag="veil/instance-status.1"):
         return not self.waits or bool(self.restarts or self.exit_code)
 
     @property
+    def has_ended(self) -> bool:
+        """True if the replica's work is over."""
+        return self.phase in ("Succeeded", "Failed")
+
+    @property
     def waits(self) -> bool:
         """True if no container runs: the replica is Pending, or waits for a claim before its node may start it."""
         return self.phase == "Pending" or self.reason == "WaitingForClaim"

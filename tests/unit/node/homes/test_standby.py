@@ -232,3 +232,12 @@ async def test_a_deposit_changes_with_the_names_alone_and_ends_with_its_namespac
     scene.world.forget("Namespace", object_id("default", ""))
     await lab.keeper.sweep()
     assert not path.exists()
+
+
+async def test_a_replica_that_was_scaled_away_gets_no_names_and_no_connections(scene):
+    lab, city = await scene.begin()
+    assert await lab.reaches(city)
+    await scene.world.workload(replicas=1)
+    await scene.turns(4)
+    assert not await lab.reaches(city)
+    assert await city.directory.ask_committee(SPACE, None) is None

@@ -278,8 +278,13 @@ class SimpleCapacity:
         self.taken.pop(key, None)
 
 
+class EndedClaims(set):
+    has, note_stop = set.__contains__, set.add
+
+
 class Reports:
     def __init__(self):
+        self.ended_claims = EndedClaims()
         self.shown, self.ended, self.history = {}, [], []
         self.holders, self.details, self.restarts = {}, {}, []
 
@@ -289,6 +294,7 @@ class Reports:
         self.restarts.append(status.restarts)
 
     def report_held(self, holder, status, details):
+        assert not self.ended_claims.has(holder.bound.leaf), "a node runs a replica again that it has reported as stopped"
         self.holders[holder.key], self.details[holder.key] = holder.peer, details
         self.report(*holder.key, status, holder.bound)
 

@@ -21,10 +21,11 @@ from veil.placement.effects import Send, SendStatus
 from veil.placement.log.leaves import make_bound
 from veil.placement.rules.eligibility import find_workload
 from veil.placement.rules.policies import Traits
+from veil.placement.rules.ranking import shard_of
 from veil.types import Figures, RoundId
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.needs import ContainerResources
-from veil.wire.objects import MEMORY_DEFAULT_BYTES, Resources
+from veil.wire.objects import MEMORY_DEFAULT_BYTES, Resources, object_id
 from veil.wire.placement.holdings import ShardEnd
 from veil.wire.placement.rounds import (
     Accept,
@@ -492,7 +493,8 @@ def test_what_policy_forbids_by_now_is_refused_at_the_offer(table, traits):
 def test_the_quota_goes_by_the_namespaces_owner_and_not_by_the_account_that_wrote(table, has_one_owner):
     winner = Winner(table, traits=Traits(quota=1, borrower=lambda workload: "lab" if has_one_owner else workload.hex()))
     (first,) = winner.offer()
-    table.workload = Workload("other", 1, SMALL, table.peers[:3], 2)
+    name = next(name for name in map(str, range(999)) if shard_of(object_id(table.workload.namespace, name)) == table.shard)
+    table.workload = Workload(name, 3, SMALL, table.peers[:3], 2)
     table.view.add(*table.workload.rows())
     table.round = RoundId(b"round number two")
     (second,) = winner.offer()
