@@ -38,8 +38,6 @@ async def connect(private: PrivateContainerd, *, guest: bool) -> ContainerdRunti
     )
     await runtime.start_driver()
     await runtime.limit(WHOLE, SHARE if guest else None)
-    assert runtime._views is not None
-    runtime._views._is_answered &= guest
     return runtime
 
 

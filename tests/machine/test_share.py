@@ -57,7 +57,7 @@ def assert_load_is_hidden(member: Member) -> None:
     sizes = {name: int(text.split()[0]) * 4096 for name, text in after.items() if name.startswith("statfs")}
     assert DISK_BYTES * 0.9 < sizes["statfs /"] == sizes["statfs /data"] == max(sizes.values()) <= DISK_BYTES
     assert sizes.get("statfs /dev/null", 0) == 0, "it is a mount only in a user namespace"
-    assert after["nproc"] == "1"
+    assert after["nproc"] == guest.run("nproc").strip()
 
 
 def test_guests_have_a_cgroup_of_the_shares_size(lender: Member) -> None:

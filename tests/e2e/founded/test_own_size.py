@@ -12,7 +12,7 @@ from veil.lending.stored import read_terms
 
 pytestmark = [pytest.mark.e2e, pytest.mark.founded]
 
-READ = f"echo $VEIL_NODE $MEMORY; {PRINT_TOTAL}; nproc; cat /proc/diskstats; ls /sys/block"
+READ = f"echo $VEIL_NODE $MEMORY; {PRINT_TOTAL}; grep -c ^processor /proc/cpuinfo; cat /proc/diskstats; ls /sys/block"
 
 
 def test_a_guest_without_limits_reads_the_share(cluster: Cluster, tmp_path: Path) -> None:

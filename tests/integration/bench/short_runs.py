@@ -74,6 +74,7 @@ ALONE = {
         "pbs_efficiency",
         {"bench.packing.__main__.history": _short_history},
     ),
+    "bench.runtime.interrupted_calls": ShortRun("--calls 100", "between work: "),
     "bench.runtime.guest_start": ShortRun("--pairs 2", "exec: "),
     "bench.runtime": ShortRun(
         "--starts 1 --instances 2 --relist 2 --idle-s 0.1 --calls --json",

@@ -62,14 +62,14 @@ async def test_memory_load_and_processors_are_its_own(
     assert (total, 0 < int(free) <= int(available) < 98304) == ("98304", True)
 
 
-async def test_sysinfo_has_its_own_memory(runtime: ContainerdRuntime, spec: ContainerSpec) -> None:
+async def test_sysinfo_is_the_kernels(runtime: ContainerdRuntime, spec: ContainerSpec) -> None:
     await runtime.create(spec)
     await runtime.start("it")
-    assert int(await said(runtime, PRINT_TOTAL)) == spec.memory_bytes
+    assert int(await said(runtime, PRINT_TOTAL)) == psutil.virtual_memory().total
 
 
 async def test_the_owners_monitor_reads_the_machine(runtime: ContainerdRuntime, spec: ContainerSpec) -> None:
-    """Without a share its processors are the machine's too. GNU's `nproc`, unlike that of busybox, goes by the variable first."""
+    """GNU's `nproc`, unlike that of busybox, goes by the variable first."""
     await runtime.create(spec)
     root = Path(f"/proc/{(await runtime.start('it')).pid}/root")
     assert int(await said(runtime, "nproc")) == len(os.sched_getaffinity(0))

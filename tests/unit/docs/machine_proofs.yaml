@@ -68,13 +68,17 @@ Number of instances:
 When the machine's memory runs out:
   - tests/integration/runtime/test_containerd_isolation.py::test_the_memory_killer_takes_containers_first
   - tests/unit/runtime/containerd/test_spec.py::test_who_stays_within_its_memory_is_ended_after_who_was_given_none
-"Memory and load (`free`, `uptime`, `sysinfo`, `/proc/meminfo`, `/proc/loadavg`, `/proc/stat`)":
+"Memory and load (`/proc/meminfo`, `/proc/loadavg`, `/proc/stat`)":
   - tests/integration/runtime/guests/test_guest_view.py::test_nothing_that_a_guest_reads_follows_the_machines_load
   - tests/integration/runtime/test_containerd_disclosure.py::test_memory_load_and_processors_are_its_own
-  - tests/integration/runtime/test_containerd_disclosure.py::test_sysinfo_has_its_own_memory
-"Processors (`nproc`, `sched_getaffinity`, `/proc/cpuinfo`)":
+"The system call `sysinfo` (glibc's `sysconf`, busybox's `free` and `uptime`)":
+  - tests/integration/runtime/guests/test_answerer.py::test_no_answer_is_written_after_its_call_under_a_timer
+  - tests/integration/runtime/test_containerd_disclosure.py::test_sysinfo_is_the_kernels
+"Processors (`/proc/cpuinfo`, `OMP_NUM_THREADS`, GNU's `nproc`, Python's `os.cpu_count`)":
+  - tests/integration/runtime/guests/test_sizes.py::test_a_program_finds_its_size
+"The system call `sched_getaffinity` (busybox's `nproc`, Go's `NumCPU`, a JVM without a CPU limit)":
   - tests/integration/runtime/guests/test_guest_view.py::test_a_guest_keeps_what_programs_need
-  - tests/integration/runtime/guests/test_guest_view.py::test_the_owner_can_pin_threads_without_a_limit
+  - tests/integration/runtime/guests/test_guest_view.py::test_a_container_can_pin_threads
 "The rest of `/proc`":
   - tests/integration/runtime/guests/test_guest_view.py::test_nothing_that_a_guest_reads_follows_the_machines_load
   - tests/integration/runtime/test_containerd_disclosure.py::test_the_owners_monitor_reads_the_machine
@@ -91,8 +95,11 @@ When the machine's memory runs out:
   - tests/integration/runtime/guests/test_guest_view.py::test_the_limits_follow_the_share_and_spare_guests_that_are_leaving
 "The runtimes `docker` and `process`, a Kubernetes member, Linux before 5.9":
   - tests/unit/cli/diagnosis/test_doctor_runtime.py::test_a_runtime_that_shows_guests_the_machine_is_named
-"runc before 1.1, or another program in its place":
-  - tests/unit/cli/diagnosis/test_doctor_runtime.py::test_answers_need_a_recent_kernel_and_runc
+"Linux before 5.19, a node in a sandbox that traps system calls, another program in runc's place":
+  - tests/unit/cli/diagnosis/test_doctor_runtime.py::test_answers_need_a_kernel_that_holds_the_caller
+  - tests/integration/runtime/guests/test_answerer.py::test_no_call_is_trapped_for_the_owner_or_where_no_caller_can_be_held
+"A container that an older release started":
+  - tests/integration/runtime/guests/test_answerer.py::test_the_kernel_answers_a_container_of_0_9_until_it_restarts
 "gVisor, virtual machines":
   - tests/unit/cli/diagnosis/test_doctor_runtime.py::test_a_runtime_that_shows_guests_the_machine_is_named
 "Timing":

@@ -26,7 +26,6 @@ async def reports(directory: Path) -> list[Obj]:
     with patch("veil.node.lending.desk.lendable_machine", return_value=LendableMachine(size=SIZE, most=SIZE, spare_disk_bytes=0)):
         for runtime, terms in TERMS.items():
             guests.lending.change(terms)
-            answers.append(
-                await LendingDesk(Mock(runtime=runtime, owners=()), viewpoint, guests, reclaiming, lambda: True).show()
-            )
+            settings = Mock(runtime=runtime, owners=(), containerd_socket=directory / "socket", containerd_namespace="veil")
+            answers.append(await LendingDesk(settings, viewpoint, guests, reclaiming, lambda: True).show())
     return answers

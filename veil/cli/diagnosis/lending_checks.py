@@ -23,4 +23,4 @@ def findings(client: BlockingClient) -> Iterator[CheckResult]:
     else:
         yield CheckResult("lending", Level.WARN, REVEALS, "lend a fixed share: `veil lend 50%` (docs/how-to/lend-a-share.md)")
     for warning in report["warnings"]:
-        yield CheckResult("lending", Level.WARN, warning, "change the terms with `veil lend`")
+        yield CheckResult("lending", Level.WARN, warning, "after the change, `veil lend` shows what is left")

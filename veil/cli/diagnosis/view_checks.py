@@ -6,7 +6,7 @@ from pathlib import Path
 
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.runtime.classes import RUNC, RUNC_SHIM
-from veil.runtime.containerd.isolation.answers import why_unanswered
+from veil.runtime.containerd.isolation.answers import GUESTS_READ, why_unanswered
 from veil.settings.node import NodeSettings
 
 CHECK = "guests' view"
@@ -27,8 +27,8 @@ def findings(settings: NodeSettings) -> Iterator[CheckResult]:
         if program not in ("", RUNC_SHIM):
             yield CheckResult(check, Level.WARN, _what_guests_see(program), f"offer only runc if that matters: {_PAGE}")
         elif reason := why_unanswered():
-            message = f"guests read this machine's memory and load: {reason}"
-            yield CheckResult(check, Level.WARN, message, "change that, then restart the node; it applies to new containers")
+            hint = "restart the node after that; it applies to each container from its next start"
+            yield CheckResult(check, Level.WARN, f"{GUESTS_READ}: {reason}", hint)
         else:
             yield CheckResult(check, Level.OK, "new containers of guests read their own memory and load")
 
@@ -37,5 +37,5 @@ def _what_guests_see(program: str) -> str:
     if "runsc" in Path(program).name:
         return "gVisor can show guests this machine's processors, the size of its memory, and the disk below their files"
     if program.startswith("/"):
-        return "guests read this machine's memory and load by sysinfo(2), which Veil answers only under runc"
+        return f"{GUESTS_READ}, which Veil answers only under runc"
     return "its shim decides what guests read, and `df` can show them this machine's disk"

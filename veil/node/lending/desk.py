@@ -16,6 +16,7 @@ from veil.node.lending.reclaiming import Reclaiming
 from veil.node.parts.viewpoint import Viewpoint
 from veil.placement.promises import organisation_in
 from veil.rollout.names import instance_name
+from veil.runtime.containerd.isolation.views import view_warnings
 from veil.settings.node import NodeSettings
 from veil.store.journal import Binding
 from veil.types import NOTHING, Obj, rfc3339, together
@@ -41,7 +42,7 @@ class LendingDesk:
         self._has_read_chain = has_read_chain
 
     async def show(self) -> Obj:
-        return self._report(await asyncio.to_thread(lendable_machine, self._settings))
+        return self._report(await asyncio.to_thread(lendable_machine, self._settings), *await self._view_warnings())
 
     async def change(self, change: TermsChange) -> Obj:
         if change.share is not None:
@@ -60,7 +61,12 @@ class LendingDesk:
         disk_warning = check_disk(self._settings, terms.share) if terms.share != before.share else ""
         self._guests.lending.change(terms)
         await self._reclaiming.sync()
-        return self._report(machine, disk_warning)
+        return self._report(machine, disk_warning, *await self._view_warnings())
+
+    async def _view_warnings(self) -> list[str]:
+        if self._settings.runtime != "containerd":
+            return []
+        return await asyncio.to_thread(view_warnings, self._settings.containerd_socket, self._settings.containerd_namespace)
 
     def _other_organisations(self) -> dict[str, str]:
         """Returns the ids of the other organisations that run nodes, by name."""

@@ -50,7 +50,7 @@ from veil.runtime.containerd.isolation.user_namespace import (
     with_user_namespace,
 )
 from veil.runtime.containerd.isolation.user_namespace_trial import remember, why_not
-from veil.runtime.containerd.isolation.views import Views, needs_covers
+from veil.runtime.containerd.isolation.views import Views, needs_covers, without_listener
 from veil.runtime.containerd.launches import Launches
 from veil.runtime.containerd.memory_kills import has_memory_kills
 from veil.runtime.containerd.records import (
@@ -277,7 +277,9 @@ class ContainerdRuntime:
                 return view(record, task)
             if task is not None:
                 await self._remove_task(id)
-            if (spec := with_todays_profile(json.loads(record.spec.value))) is not None:
+            stored = json.loads(record.spec.value)
+            spec = without_listener(with_todays_profile(stored) or stored)
+            if spec != stored:
                 record.spec.CopyFrom(spec_any(spec))  # the launcher's specification comes from this copy
                 await self._update_record("spec", id=id, spec=record.spec)
             try:
@@ -418,7 +420,7 @@ class ContainerdRuntime:
         runtime = self._shared.add_to(runtime, spec)
         runtime["process"]["rlimits"] += self._rlimits
         if self._views is not None and not runtime_class.own_kernel and not spec.host_pid:
-            runtime = self._views.add_to(runtime, spec, is_runc=runtime_class.is_runc)
+            runtime = self._views.add_to(runtime, spec)
         if (
             self._user_namespaces
             and may_have_user_namespace
@@ -587,7 +589,8 @@ class ContainerdRuntime:
         if spec != stored:
             record.spec.CopyFrom(spec_any(spec))
             await self._update_record("spec", id=record.id, spec=record.spec)
-        launcher = await asyncio.to_thread(self._launches.prepare, record.id, spec, record.runtime.name)
+        trap = self._views.trap_command(record.id, spec) if self._views is not None and self._runs(record).is_runc else []
+        launcher = await asyncio.to_thread(self._launches.prepare, record.id, spec, record.runtime.name, trap)
         files = self._consoles.files(record.id, logs, stdin=bool(record.labels.get(STDIN)), tty=spec["process"]["terminal"])
         root = await asyncio.to_thread(self._prepare_files, record, spec, mounts, logs)
         try:

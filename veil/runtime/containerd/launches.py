@@ -3,13 +3,14 @@
 containerd writes a container's record into ``meta.db``, and copies its specification into the task's bundle. So the record has
 the variables and arguments only sealed, and the complete specification is kept in memory. A task names a launcher as its shim
 (``runtime_path``, since containerd 1.6), which links the bundle to that specification and then becomes the real shim.
+A guest's shim starts through :mod:`veil.runtime.containerd.isolation.trap`.
 """
 
 import base64
 import json
-import os
+import shlex
 import threading
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -28,6 +29,9 @@ if [ -f "$spec" ] && [ -f config.json ]; then ln -sf "$spec" config.json || exit
 command -v "$shim" >/dev/null || shim=$(dirname "$(readlink /proc/$PPID/exe)")/$shim
 # The shim writes the variables of each exec into a file there, or else in /tmp.
 export XDG_RUNTIME_DIR=/run
+# The last argument is the action. Cleaning up after a shim must work without an answerer.
+for action; do :; done
+if [ -f "$spec+trap" ] && [ "$action" != delete ]; then . "$spec+trap"; fi
 exec "$shim" "$@"
 """
 
@@ -56,13 +60,14 @@ class Launches:
         annotations = {**spec.get("annotations", {}), _SEALED: base64.b64encode(self._key.seal(hidden)).decode()}
         return {**spec, "process": process, "annotations": annotations}
 
-    def prepare(self, id: str, spec: Mapping[str, Any], shim: str) -> str:
+    def prepare(self, id: str, spec: Mapping[str, Any], shim: str, trap: Sequence[str]) -> str:
         """Unseals a record's specification for a new task, and returns its launcher; empty if it needs none.
 
-        Raises ContainerFailed, ConfigInvalid.
+        The launcher puts the command ``trap``, which may be empty, in front of the shim. Raises ContainerFailed, ConfigInvalid.
         """
         annotations = dict(spec.get("annotations", {}))
         if _SEALED not in annotations:
+            assert not trap, "only a driver with the key makes guests"
             return ""
         assert self._key is not None, "only a driver with the key starts a sealed container"
         process = spec["process"] | json.loads(self._key.open(base64.b64decode(annotations.pop(_SEALED))))
@@ -73,9 +78,12 @@ class Launches:
                     self._home.mkdir(parents=True, exist_ok=True)
                     mount(self._home, "ramfs", "mode=0700")  # it is never swapped, and /run may forbid programs
                     self._specs.mkdir()
-                if not os.access(launcher, os.X_OK):
-                    launcher.write_text(_LAUNCHER)
-                    launcher.chmod(0o700)
+                if not launcher.exists() or launcher.read_bytes() != _LAUNCHER.encode():
+                    draft = launcher.with_name("draft")  # containerd may be running the launcher of another version
+                    draft.write_text(_LAUNCHER)
+                    draft.chmod(0o700)
+                    draft.replace(launcher)
+                (self._specs / f"{id}+trap").write_text(f'exec {shlex.join(trap)} "$shim" "$@"\n')
                 opened = {**spec, "process": process, "annotations": annotations}
                 (self._specs / id).write_text(json.dumps(opened | self._hooks(id, spec)))
         except OSError as error:
@@ -103,7 +111,7 @@ class Launches:
         return dict(spec["process"])
 
     def forget(self, id: str) -> None:
-        for name in (id, f"{id}+sealed"):
+        for name in (id, f"{id}+sealed", f"{id}+trap"):
             (self._specs / name).unlink(missing_ok=True)
 
     def close(self) -> None:

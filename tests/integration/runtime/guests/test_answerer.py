@@ -1,25 +1,38 @@
-"""Containers get their own figures from sysinfo(2), whatever happens to the processes that answer."""
+"""Guests get their own figures from sysinfo(2), whatever happens to the processes that answer."""
 
+import os
 import signal
+import subprocess
 import sys
 import time
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import replace
 from pathlib import Path
+from typing import Any
+from unittest.mock import patch
 
 import psutil
 import pytest
 
+from bench.runtime.interrupted_calls import Counts, build_caller, count_calls
 from tests.integration.runtime.guests.lender import Lender, machines_programs
 from tests.integration.runtime.waiting import eventually
 from tests.total_memory import PRINT_TOTAL
-from veil.runtime.containerd.isolation import answerer
-from veil.runtime.containerd.isolation.answerer import ANSWERER, CPU_BURST_S, CPU_PART, KEEPER
+from veil.runtime.containerd import launches
+from veil.runtime.containerd.isolation import answerer, answers
+from veil.runtime.containerd.isolation.answerer import ANSWERER, CALLS, CALLS_MAX, CPU_BURST_S, CPU_PART, KEEPER
+from veil.runtime.containerd.isolation.views import view_warnings
 from veil.runtime.machine.leftovers import cgroup_members
 from veil.runtime.machine.mounts import mounts
+from veil.runtime.ports import ContainerSpec
 
 pytestmark = pytest.mark.runtime
 
-MEMORY_BYTES = 64 << 20
+SOURCE = Path(answerer.__file__).read_text()
+MEMORY_BYTES = 256 << 20
+MACHINE_BYTES = psutil.virtual_memory().total
+UNTRAPPED = Counts(failed=0, late_writes=0, least_bytes=MACHINE_BYTES, most_bytes=MACHINE_BYTES)
 ASKS = f"while :; do {PRINT_TOTAL}; usleep 20000; done"
 
 
@@ -64,17 +77,107 @@ async def test_either_process_can_be_killed_without_the_node_and_both_with_it(le
     assert (await lender.runtime.state("guest")).pid == pid
 
 
-async def test_an_update_replaces_both_and_answers_a_call_that_was_under_way(
-    lender: Lender, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """The old version receives the guest's first call and hangs, as it would on memory that the guest keeps locked."""
-    source, line = Path(answerer.__file__).read_text(), "        result = error = 0\n"
-    hangs = f"        if self._directory.name == 'guest': Path('{tmp_path}/hangs').touch(); time.sleep(600)\n"
-    (tmp_path / "old.py").write_text(source.replace(line, hangs + line))
-    with monkeypatch.context() as patch:
-        patch.setattr(answerer, "__file__", str(tmp_path / "old.py"))
-        await lender.start("guest", ASKS, memory_bytes=MEMORY_BYTES)
+@contextmanager
+def installing(source: str, directory: Path) -> Iterator[None]:
+    """A driver that starts its first container in this block runs ``source`` as its answerer."""
+    (directory / "other.py").write_text(source)
+    with patch.object(answerer, "__file__", str(directory / "other.py")):
+        yield
+
+
+def with_line(source: str, line: str, *, before: str) -> str:
+    assert source.count(before) == 1
+    return source.replace(before, f"{line}\n{before}")
+
+
+def received_calls(lender: Lender, id: str) -> int:
+    (file,) = (lender.runtime._views._containers / id).glob(f"{CALLS}*")
+    return sum(map(any, answerer._REQUEST.iter_unpack(file.read_bytes())))
+
+
+async def test_no_answer_is_written_after_its_call_under_a_timer(lender: Lender, tmp_path: Path) -> None:
+    """Within its part of a processor, the answerer would take minutes."""
+    with installing(with_line(SOURCE, "CPU_PART = 1.0", before="CALLS_MAX = "), tmp_path):
+        await lender.start("guest", mounts=[build_caller(tmp_path)], memory_bytes=MEMORY_BYTES)
+    counts = await count_calls(lender.runtime, "guest", 100_000)
+    assert (counts.late_writes, counts.least_bytes, counts.most_bytes) == (0, MEMORY_BYTES, MEMORY_BYTES)
+
+
+async def test_a_caller_is_held_while_a_slow_answer_is_written(lender: Lender, tmp_path: Path) -> None:
+    with installing(with_line(SOURCE, "            time.sleep(0.005)", before="            if os.pwrite(memory"), tmp_path):
+        await lender.start("guest", mounts=[build_caller(tmp_path)], memory_bytes=MEMORY_BYTES)
+    counts = await count_calls(lender.runtime, "guest", 100)
+    assert (counts.late_writes, counts.least_bytes) == (0, MEMORY_BYTES)
+
+
+async def test_no_call_is_trapped_for_the_owner_or_where_no_caller_can_be_held(lender: Lender, tmp_path: Path) -> None:
+    mounts = [build_caller(tmp_path)]
+    await lender.start("owners", guest=False, mounts=mounts, cpu_milli=900)
+    await lender.runtime.close()
+    with patch.object(answers, "KERNEL_HOLDING", (99, 0)):
+        await lender.connect(user_namespaces=False)
+    await lender.start("guest", mounts=mounts)
+    for id in ("owners", "guest"):
+        assert await count_calls(lender.runtime, id, 100_000) == UNTRAPPED
+
+
+async def test_a_guest_inherits_no_ignored_signal_and_no_file_from_the_trap(lender: Lender) -> None:
+    script = "grep SigIgn /proc/1/status; ls /proc/1/fd"
+    await lender.start("guest", command=("sleep", "600"))
+    await lender.start("owners", command=("sleep", "600"), guest=False)
+    assert await lender.shell("guest", script) == await lender.shell("owners", script)
+
+
+@pytest.mark.parametrize("guest", [True, False])
+async def test_the_kernel_answers_a_container_of_0_9_until_it_restarts(lender: Lender, tmp_path: Path, guest: bool) -> None:
+    """The released answerer runs, and hangs in the container's first call."""
+    command = ["git", "show", "4e439584:veil/runtime/containerd/isolation/answerer.py"]
+    released = subprocess.check_output(command, cwd=Path(__file__).parent, text=True)
+    views = lender.runtime._views
+    add_to = views.add_to
+
+    def add_as_released(runtime: dict[str, Any], spec: ContainerSpec) -> dict[str, Any]:
+        runtime = add_to(runtime, spec)
+        runtime["linux"]["seccomp"] = {
+            "defaultAction": "SCMP_ACT_ALLOW",
+            "listenerPath": str(views._answers.address),
+            "listenerMetadata": spec.id,
+            "syscalls": [{"names": ["sysinfo", "sched_getaffinity"], "action": "SCMP_ACT_NOTIFY"}],
+        }
+        return runtime
+
+    hangs = f"        Path('{tmp_path}/hangs').touch(); time.sleep(600)"
+    with (
+        installing(with_line(released, hangs, before="        result = error = 0"), tmp_path),
+        patch.multiple(views, add_to=add_as_released, _is_answered=False),
+        patch.object(launches, "_LAUNCHER", launches._LAUNCHER.replace("+trap", "+unknown")),
+    ):
+        await lender.start("old", ASKS, guest=guest, mounts=[build_caller(tmp_path)], memory_bytes=MEMORY_BYTES, cpu_milli=900)
     await eventually((tmp_path / "hangs").exists)
+    await eventually(lambda: processes(lender))
+    await lender.runtime.close()
+    await lender.connect()
+    assert set(await eventually(lambda: lender.output("old"))) == {str(MACHINE_BYTES)}
+    assert replace(await count_calls(lender.runtime, "old", 10_000), failed=0) == UNTRAPPED
+    assert int(await lender.shell("old", "nproc")) == len(os.sched_getaffinity(0))
+    assert "(1 left)" in view_warnings(lender.private.socket, "lender")[0]
+    await lender.runtime.stop("old", grace_s=0)
+    await lender.runtime.start("old")
+    assert await lender.memory_bytes("old") == (MEMORY_BYTES if guest else MACHINE_BYTES)
+    await eventually(lambda: not view_warnings(lender.private.socket, "lender"))
+
+
+async def test_an_update_replaces_both_and_answers_the_calls_that_were_under_way(lender: Lender, tmp_path: Path) -> None:
+    """The old version hangs in the guest's first call, as it would on memory that the guest keeps locked.
+
+    There are more callers than slots, and one is killed while it is held.
+    """
+    hangs = "        if self._directory.name == 'guest': time.sleep(600)"
+    callers = f"for _ in $(seq {CALLS_MAX + 4}); do uptime >/dev/null & done; wait 2>/dev/null; {ASKS}"
+    with installing(with_line(SOURCE, hangs, before="        uptime = "), tmp_path):
+        pid = await lender.start("guest", callers, memory_bytes=MEMORY_BYTES)
+    await eventually(lambda: received_calls(lender, "guest") == CALLS_MAX, despite=(ValueError,))
+    psutil.Process(pid).children()[0].kill()
     await lender.start("other", memory_bytes=MEMORY_BYTES // 2)
     assert await lender.memory_bytes("other") == MEMORY_BYTES // 2
     old = await eventually(lambda: processes(lender))
@@ -83,12 +186,12 @@ async def test_an_update_replaces_both_and_answers_a_call_that_was_under_way(
     await replaced(lender, *old.values())
 
 
-async def test_a_flood_of_calls_gets_a_small_part_of_a_processor(lender: Lender) -> None:
+async def test_a_flood_of_calls_gets_a_small_part_of_a_processor(lender: Lender, tmp_path: Path) -> None:
     await lender.start("guest")
     process = (await eventually(lambda: processes(lender)))[ANSWERER]
     began_s, before_s = time.monotonic(), sum(process.cpu_times()[:2])
-    await lender.start("flood", "yes 1 | xargs -n 1 nproc --ignore >/dev/null")
-    await eventually(lambda: sum(process.cpu_times()[:2]) - before_s > 2.5 * CPU_BURST_S)
+    await lender.start("flood", "/caller 1000000 0", mounts=[build_caller(tmp_path)])
+    await eventually(lambda: sum(process.cpu_times()[:2]) - before_s > 4 * CPU_BURST_S)
     assert time.monotonic() - began_s > CPU_BURST_S / CPU_PART
 
 
@@ -97,6 +200,9 @@ async def test_nothing_stays_of_an_exec_or_after_the_last_container(lender: Lend
     both = await eventually(lambda: processes(lender))
     for _ in range(4):
         await lender.shell("guest", "free")
+    await lender.start("brief")
+    await lender.runtime.delete("brief")
+    await eventually(lambda: both[ANSWERER].num_threads() == 3)
     await eventually(lambda: all(listeners(process) <= 2 for process in both.values()), despite=(OSError,))
     await lender.runtime.delete("guest")
     await lender.runtime.close()
@@ -122,7 +228,7 @@ async def test_wrong_calls_get_errors_and_a_container_gets_no_listener_of_its_ow
     assert printed.output == b"EFAULT EFAULT EINVAL\nEFAULT EPERM\n"
 
 
-async def test_a_container_of_the_last_release_goes_on_and_restarts_in_place(lender: Lender) -> None:
+async def test_a_container_of_0_8_goes_on_and_restarts_in_place(lender: Lender) -> None:
     """0.8.0 had no groups and no answerer, and its files in another directory."""
     await lender.runtime.close()
     await lender.connect(None, groups=False, user_namespaces=False)

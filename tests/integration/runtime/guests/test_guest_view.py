@@ -60,7 +60,8 @@ async def test_nothing_that_a_guest_reads_follows_the_machines_load(lender: Lend
 async def test_a_guest_keeps_what_programs_need(lender: Lender) -> None:
     await lender.start("guest", hostname="mine", sysctls={"net.ipv4.tcp_fin_timeout": "17"})
     expected = {
-        "nproc": "1",
+        "nproc": str(len(os.sched_getaffinity(0))),
+        "echo $OMP_NUM_THREADS": "1",
         "taskset 1 nproc": "1",
         "cat /sys/devices/system/cpu/cpu*/topology/core_cpus_list /sys/devices/system/cpu/online | xargs": "0 0",
         "cat /sys/class/net/lo/mtu /sys/class/net/lo/statistics/rx_bytes | xargs": "65536 0",
@@ -128,10 +129,11 @@ async def test_the_limits_follow_the_share_and_spare_guests_that_are_leaving(len
     assert (await runtime.state("modest")).state is ContainerState.RUNNING
 
 
-async def test_the_owner_can_pin_threads_without_a_limit(lender: Lender) -> None:
-    await lender.start("owners", guest=False)
+@pytest.mark.parametrize("guest", [True, False])
+async def test_a_container_can_pin_threads(lender: Lender, guest: bool) -> None:
+    await lender.start("it", guest=guest, cpu_milli=500)
     last = max(os.sched_getaffinity(0))
-    assert await lender.shell("owners", f"taskset {1 << last:x} grep Cpus_allowed_list /proc/self/status | cut -f 2") == str(last)
+    assert await lender.shell("it", f"taskset {1 << last:x} grep Cpus_allowed_list /proc/self/status | cut -f 2") == str(last)
 
 
 async def test_what_stays_visible(lender: Lender) -> None:

@@ -118,20 +118,18 @@ def test_a_runtime_that_shows_guests_the_machine_is_named(tmp_path: Path, values
 
 
 @pytest.mark.parametrize(
-    ("kernel", "runc", "libseccomp", "words"),
+    ("kernel", "trial", "words"),
     [
-        ("5.10.0-9", "1.1.5+ds1", "2.5.4", "their own"),
-        ("5.4.0", "1.3.0", "2.6.0", "Linux is older"),
-        ("6.1.0", "1.0.0~rc93", "2.5.1", "runc is older"),
-        ("6.1.0", "1.1.0", "2.4.3", "libseccomp older"),
+        ("5.19.0-9", "", "their own"),
+        ("5.15.0", "", "older than 5.19; install a newer kernel"),
+        ("6.12.48+deb13", "raise SystemExit('busy')", "busy; run the node outside"),
     ],
 )
-def test_answers_need_a_recent_kernel_and_runc(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, kernel: str, runc: str, libseccomp: str, words: str
+def test_answers_need_a_kernel_that_holds_the_caller(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, kernel: str, trial: str, words: str
 ) -> None:
-    (tmp_path / "runc").write_text(f"#!/bin/sh\necho runc version {runc}\necho libseccomp: {libseccomp}\n")
-    (tmp_path / "runc").chmod(0o755)
-    monkeypatch.setattr(answers, "search_path", lambda: str(tmp_path))
+    (tmp_path / "trap.py").write_text(trial)
+    monkeypatch.setattr(answers.trap, "__file__", str(tmp_path / "trap.py"))
     monkeypatch.setattr(os, "uname", lambda: os.uname_result(("Linux", "", kernel, "", "x86_64")))
     (finding,) = view_checks.findings(load_settings(tmp_path, NEEDED))
     assert (finding.level is Level.OK, words in finding.message) == (words == "their own", True)

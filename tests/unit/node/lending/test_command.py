@@ -86,6 +86,14 @@ async def test_terms_hold_when_the_command_returns(here):
     assert (here.binding.state, here.node.work.placement.at_once) == ("superseded", set())
 
 
+async def test_a_machine_that_cannot_answer_guests_says_what_they_read(here, monkeypatch):
+    desk = next(part for part in here.node.capabilities if isinstance(part, LendingCapability))._desk
+    desk._settings = replace(desk._settings, runtime="containerd", containerd_socket=here.directory / "socket")
+    monkeypatch.setattr("veil.runtime.containerd.isolation.answers.KERNEL_HOLDING", (99, 0))
+    for line in ("lend", "lend --to lab"):
+        assert "memory and load by sysinfo(2): Linux is older than 5.19; install a newer kernel" in await here.veil(line)
+
+
 async def test_memory_in_use_counts_against_a_smaller_share(here):
     assert await here.notices("memory=64Mi") == []
     here.node.work.hosting.meter.used = AsyncMock(return_value=[Used(here.binding.key, "main", 0, 65 << 20, 0)])

@@ -1,9 +1,12 @@
-"""Answers containers' calls of sysinfo(2) and sched_getaffinity(2) with the bytes that the node has written for each.
+"""Answers guests' calls of sysinfo(2) with the bytes that the node has written for each.
 
-For each start and each exec, runc connects and passes a *listener*: the kernel reports the calls there. Once no process holds a
-listener, its calls fail with ENOSYS for good. So two *keepers* hold copies of all, and of the socket: a second process and the
-node. A keeper starts a missing answerer and gives it the copies; the answerer starts a missing second process. Calls wait
-meanwhile.
+For each start, :mod:`veil.runtime.containerd.isolation.trap` connects and passes a *listener*: the kernel reports the calls
+there, and holds each caller still until it has its answer. For the containers that 0.9.0 started, runc passes listeners that
+hold no caller. Nothing is written for those: the kernel answers their calls.
+
+Once no process has a listener, its calls fail with ENOSYS for good. So two *keepers* have copies of all, and of the socket: a
+second process and the node. A keeper starts a missing answerer and gives it the copies; the answerer starts a missing second
+process. Calls wait meanwhile.
 
 Both processes run a copy of this file in ``home``, with the standard library alone. When the copy changes, they exit one after
 the other and are started again. When it is gone, they end. So a new version has to read the messages and files of the one before.
@@ -18,6 +21,7 @@ import mmap
 import os
 import resource
 import select
+import signal
 import socket
 import struct
 import subprocess
@@ -27,9 +31,12 @@ import time
 import zlib
 from contextlib import suppress
 from pathlib import Path
+from queue import SimpleQueue
 
 PROGRAM, PYTHON, CGROUPS, CONTAINERS, UPTIME = "answerer.py", "python", "cgroup-files", "containers", "uptime"
 """These name the files and folders in ``home``."""
+CALLS = "calls"
+"""Each listener has a file in its container's folder, named by this word and the listener's time with its sign."""
 ANSWERER, KEEPER = "answerer", "keeper"
 
 TICK_S = 1.0
@@ -40,26 +47,31 @@ PRUNE_S = 10.0
 LISTENERS_MAX = 128
 """How many listeners one container may have.
 
-An exec that leaves a process behind keeps its listener. Beyond this number the oldest exec loses it.
+In a container that 0.9.0 started, each exec has its own. Beyond this number the oldest exec loses it.
 """
 
 CPU_PART, CPU_BURST_S = 0.05, 0.1
-"""The answers to one container take this part of a processor, after a burst. Its further calls wait."""
+"""Each of a guest's two threads takes this part of a processor, after a burst. The guest's further calls wait."""
 
-SYSINFO_CALLS = {"x86_64": 99, "aarch64": 179}
+CALLS_MAX = 256
+"""How many callers of one guest are held at once. A signal can interrupt the further ones while they wait."""
 
-_RECEIVE, _SEND, _IS_VALID = 0xC0502100, 0xC0182101, 0x80082102
-_REQUEST, _RESPONSE = struct.Struct("QI4xi12x3Q24x"), struct.Struct("QqiI")
-"""``seccomp_notif`` (id, pid, call, three arguments) and ``seccomp_notif_resp``."""
+_RECEIVE, _SEND, _IS_VALID, _SET_FLAGS = 0xC0502100, 0xC0182101, 0x80082102, 0x40082104
+_CONTINUE = _SYNC_WAKE_UP = 1
+_REQUEST, _RESPONSE = struct.Struct("QI20xQ40x"), struct.Struct("QqiI")
+"""``seccomp_notif`` (id, pid, first argument) and ``seccomp_notif_resp``."""
 _MESSAGE_BYTES, _STATE_BYTES = 256, 1 << 16
 _END = "/"
 """The last message of a list has this in place of a container. The answerer's carries its version and the socket."""
 
-_libc, _libc_with_gil = ctypes.CDLL(None), ctypes.PyDLL(None)
+_libc = ctypes.CDLL(None)
 
 
 class HeldListeners:
-    """Holds listeners by container, and by the time at which runc passed them."""
+    """Holds listeners by container, and by the time at which they were passed.
+
+    The time is negative for a listener that holds its callers. The keepers of every version pass that sign on.
+    """
 
     def __init__(self) -> None:
         self.held: dict[str, dict[int, int]] = {}
@@ -71,8 +83,8 @@ class HeldListeners:
         os.close(listener)
         return False
 
-    def prune(self, container: str) -> list[int]:
-        """Closes a container's listeners whose processes have ended, and those beyond the limit. Returns the others."""
+    def prune(self, container: str) -> None:
+        """Closes a container's listeners whose processes have ended, and those beyond the limit."""
         held = self.held[container]
         ended = {listener for listener, events in _poll(list(held.values()), 0) if events & select.POLLHUP}
         living = sorted(since_ns for since_ns, listener in held.items() if listener not in ended)
@@ -81,7 +93,6 @@ class HeldListeners:
             os.close(held.pop(since_ns))
         if not held:
             del self.held[container]
-        return list(held.values())
 
     def send(self, peer: socket.socket) -> None:
         for container, held in self.held.items():
@@ -175,14 +186,14 @@ class Keeper:
 
 
 class Answerer:
-    """Answers each container in a thread of its own, because a container can block a write into its memory for ever."""
+    """Answers each container in threads of its own, because a container can block a write into its memory for ever."""
 
     def __init__(self, home: Path, server: socket.socket, version: int) -> None:
         self._home, self._server, self._version = home, server, version
         self._lock = threading.Lock()
         self._listeners = HeldListeners()
         self._keepers: list[socket.socket] = []
-        self._wakers: dict[str, int] = {}
+        self._calls: dict[tuple[str, int], Calls] = {}
 
     def run(self) -> None:
         """Returns when the program's copy is gone, or has changed while a keeper holds all listeners."""
@@ -190,6 +201,7 @@ class Answerer:
         while (version := _version_in(self._home)) and (version == self._version or not self._has_keeper()):
             try:
                 write_uptime(self._home)
+                self._prune()
                 if _poll([self._server.fileno()], TICK_S):
                     greeting = threading.Thread(target=self._greet, args=(self._server.accept()[0],), daemon=True)
                     greeting.start()
@@ -230,100 +242,163 @@ class Answerer:
                 except OSError:  # it connects again if it lives
                     self._keepers.remove(keeper)
                     keeper.close()
-            if container not in self._wakers:
-                self._wakers[container] = os.eventfd(0)
-                threading.Thread(target=self._serve, args=(container,), daemon=True).start()
-            os.eventfd_write(self._wakers[container], 1)
+            kind = HeldCalls if since_ns < 0 else Calls
+            try:
+                calls = kind(self._home / CONTAINERS / container, since_ns, os.dup(files[0]))
+            except OSError as error:
+                raise RuntimeError("a successor has to serve this listener") from error
+            calls.start()
+            self._calls[container, since_ns] = calls
 
-    def _serve(self, container: str) -> None:
-        calls, waker = Calls(self._home / CONTAINERS / container), self._wakers[container]
-        while True:
-            with self._lock:
-                if not (listeners := self._listeners.prune(container)):
-                    os.close(self._wakers.pop(container))
-                    return
-            for ready, events in _poll([waker, *listeners], None):
-                if ready == waker:
-                    os.eventfd_read(waker)
-                elif events & select.POLLIN:
-                    calls.answer_next(ready)
-            calls.answer_inherited(listeners)
-            calls.pause()
+    def _prune(self) -> None:
+        with self._lock:
+            for container in list(self._listeners.held):
+                self._listeners.prune(container)
+            for (container, since_ns), calls in list(self._calls.items()):
+                if not calls.is_alive():
+                    del self._calls[container, since_ns]
+                elif since_ns not in self._listeners.held.get(container, ()):
+                    calls.stop()
 
 
-class Calls:
-    """Answers the calls of the container whose files are in ``directory``.
+class Calls(threading.Thread):
+    """Receives the calls of one listener, and lets the kernel answer them. The container's files are in ``directory``.
 
-    The kernel reports a call only once. So the kernel writes the call into a mapped file, where the successor of a killed
-    answerer finds it.
+    A signal fails a call until it is received. So this thread waits inside the ioctl, where the kernel completes the receipt
+    without Python.
+
+    The kernel reports a call only once. So it writes the call into a slot of a mapped file, where the successor of a killed
+    answerer finds it. The kernel refuses a second answer, so a slot may keep a call that has one.
     """
 
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, since_ns: int, listener: int) -> None:
+        super().__init__(daemon=True)
         self._directory = directory
+        self._listener = listener
+        self._file = directory / f"{CALLS}{since_ns:+}"
+        self._slots = _map_slots(self._file)
+        self._is_wanted = True
+
+    def run(self) -> None:
+        # From Linux 6.6 on, the caller then hands its processor straight to this thread.
+        _libc.ioctl(self._listener, ctypes.c_ulong(_SET_FLAGS), ctypes.c_ulong(_SYNC_WAKE_UP))
+        inherited = [bytes(slot) for slot in self._slots]
+        with suppress(FileNotFoundError):
+            inherited.append((self._directory / "request").read_bytes())  # the only slot of 0.9.0's answerer
+        for request in filter(any, inherited):
+            self._answer(*_REQUEST.unpack(request))
+        self._serve()
+        os.close(self._listener)
+        self._file.unlink(missing_ok=True)
+
+    def stop(self) -> None:
+        """Interrupts the wait for a call, which on older kernels outlasts all callers. Repeat it until the thread ends."""
+        self._is_wanted = False
+        _libc.tgkill(os.getpid(), self.native_id, signal.SIGUSR1)
+
+    def _serve(self) -> None:
+        """It never pauses, because a signal would fail the call that waits."""
+        slot = self._slots[0]
+        while self._is_wanted:
+            if self._receive_into(slot):
+                self._answer(*_REQUEST.unpack(slot))
+
+    def _receive_into(self, slot: memoryview) -> bool:
+        """Waits for a call. True if ``slot`` then has one."""
+        slot[:] = bytes(_REQUEST.size)
+        if _libc.ioctl(self._listener, ctypes.c_ulong(_RECEIVE), ctypes.byref(ctypes.c_char.from_buffer(slot))) == 0:
+            return True
+        if any(events & select.POLLHUP for _, events in _poll([self._listener], 0)):
+            self._is_wanted = False
+        return False
+
+    def _answer(self, id: int, pid: int, address: int) -> None:
+        self._respond(id, flags=_CONTINUE)
+
+    def _respond(self, id: int, *, error: int = 0, flags: int = 0) -> None:
+        with suppress(OSError):  # the call has ended
+            fcntl.ioctl(self._listener, _SEND, _RESPONSE.pack(id, 0, -error, flags))
+
+
+class HeldCalls(Calls):
+    """Answers with the guest's own figures, for a listener that holds its callers. Only this class writes into a program.
+
+    A second thread writes the answers, so that the first is ready for the next call.
+    """
+
+    def _serve(self) -> None:
+        free: SimpleQueue[memoryview] = SimpleQueue()
+        received: SimpleQueue[memoryview | None] = SimpleQueue()
+        for slot in self._slots:
+            free.put(slot)
+        writer = threading.Thread(target=self._answer_all, args=(received, free), daemon=True)
+        writer.start()
+        budget = CpuBudget()
+        while self._is_wanted:
+            slot = free.get()
+            if self._receive_into(slot):
+                received.put(slot)
+            else:
+                free.put(slot)
+                budget.pause()  # the writer's pauses do not slow a flood of interrupted calls
+        received.put(None)
+        writer.join()
+
+    def _answer_all(self, received: SimpleQueue[memoryview | None], free: SimpleQueue[memoryview]) -> None:
+        budget = CpuBudget()
+        while (slot := received.get()) is not None:
+            budget.pause()
+            self._answer(*_REQUEST.unpack(slot))
+            free.put(slot)
+
+    def _answer(self, id: int, pid: int, address: int) -> None:
+        uptime = struct.pack("q", int(time.clock_gettime(time.CLOCK_BOOTTIME)))
         try:
-            with (directory / "request").open("a+b") as file:
-                file.truncate(_REQUEST.size)
-                self._request = mmap.mmap(file.fileno(), _REQUEST.size)
-        except FileNotFoundError:  # the container is deleted
-            self._request = mmap.mmap(-1, _REQUEST.size)
-        self._inherited = self._request[:]
-        self._paid_until_s = self._cpu_s = 0.0
+            self._write_memory(id, pid, address, uptime + (self._directory / "sysinfo").read_bytes())
+        except (OSError, OverflowError):
+            self._respond(id, error=errno.EFAULT)
+        else:
+            self._respond(id)
 
-    def answer_next(self, listener: int) -> None:
-        self._request[:] = bytes(_REQUEST.size)
-        if _libc.ioctl(listener, ctypes.c_ulong(_RECEIVE), ctypes.byref(ctypes.c_char.from_buffer(self._request))) == 0:
-            self._answer(listener, self._request[:])
-            self._request[:] = self._inherited
+    def _write_memory(self, id: int, pid: int, address: int, data: bytes) -> None:
+        """Writes ``data`` into the caller's memory. Raises OSError, OverflowError.
 
-    def answer_inherited(self, listeners: list[int]) -> None:
-        """Answers the call that a killed answerer has left.
-
-        A listener is writable while a call that it reported has no answer.
+        The open file stays with the memory that ``pid`` had. If the call still waits after the file is open, that memory is
+        the caller's: the caller has to die before its pid is reused, and before another of its threads completes an execve(2).
         """
-        if any(self._inherited):
-            for listener, _ in _poll(listeners, 0, select.POLLOUT):
-                self._answer(listener, self._inherited)
+        memory = os.open(f"/proc/{pid}/mem", os.O_WRONLY)
+        try:
+            fcntl.ioctl(self._listener, _IS_VALID, struct.pack("Q", id))
+            if os.pwrite(memory, data, address) != len(data):
+                raise OSError(errno.EFAULT, "the caller or its buffer is gone")
+        finally:
+            os.close(memory)
+
+
+class CpuBudget:
+    """Keeps one thread within ``CPU_PART``."""
+
+    def __init__(self) -> None:
+        self._paid_until_s = self._cpu_s = 0.0
 
     def pause(self) -> None:
         """Waits until this thread has used no more than its part of a processor."""
         now_s, cpu_s = time.monotonic(), time.thread_time()
-        self._paid_until_s = max(self._paid_until_s, now_s - CPU_BURST_S / CPU_PART) + (cpu_s - self._cpu_s) / CPU_PART
+        self._paid_until_s = max(self._paid_until_s + (cpu_s - self._cpu_s) / CPU_PART, now_s - CPU_BURST_S / CPU_PART)
         self._cpu_s = cpu_s
         if self._paid_until_s > now_s:
             time.sleep(self._paid_until_s - now_s)
 
-    def _answer(self, listener: int, request: bytes) -> None:
-        id, pid, call, *arguments = _REQUEST.unpack(request)
-        result = error = 0
-        try:
-            if call == SYSINFO_CALLS[os.uname().machine]:
-                uptime = struct.pack("q", int(time.clock_gettime(time.CLOCK_BOOTTIME)))
-                _write_memory(listener, id, pid, arguments[0], uptime + (self._directory / "sysinfo").read_bytes())
-            elif len(mask := (self._directory / "affinity").read_bytes()) > arguments[1] & 0xFFFFFFFF or arguments[1] % 8:
-                error = errno.EINVAL
-            else:
-                _write_memory(listener, id, pid, arguments[2], mask)
-                result = len(mask)
-        except (OSError, OverflowError):
-            error = errno.EFAULT
-        with suppress(OSError):  # the caller has ended, or a signal has interrupted it
-            fcntl.ioctl(listener, _SEND, _RESPONSE.pack(id, result, -error, 0))
 
-
-def _write_memory(listener: int, id: int, pid: int, address: int, data: bytes) -> None:
-    """Writes ``data`` into the caller's memory.
-
-    If the call still waits after the file is open, ``pid`` has not become another process's.
-
-    A signal can end the wait, so no other thread gets a turn between that check and the write.
-    """
-    memory = os.open(f"/proc/{pid}/mem", os.O_WRONLY)
+def _map_slots(path: Path) -> list[memoryview]:
+    size = CALLS_MAX * _REQUEST.size
     try:
-        has_left = _libc_with_gil.ioctl(listener, ctypes.c_ulong(_IS_VALID), struct.pack("Q", id))
-        if has_left or os.pwrite(memory, data, address) != len(data):
-            raise OSError(errno.EFAULT, "the caller or its buffer is gone")
-    finally:
-        os.close(memory)
+        with path.open("a+b") as file:
+            file.truncate(size)
+            mapped = memoryview(mmap.mmap(file.fileno(), size))
+    except FileNotFoundError:  # the container is deleted
+        mapped = memoryview(bytearray(size))
+    return [mapped[start : start + _REQUEST.size] for start in range(0, size, _REQUEST.size)]
 
 
 def write_uptime(home: Path) -> None:
@@ -335,11 +410,11 @@ def write_uptime(home: Path) -> None:
         os.close(file)
 
 
-def _poll(files: list[int], timeout_s: float | None, events: int = select.POLLIN) -> list[tuple[int, int]]:
+def _poll(files: list[int], timeout_s: float) -> list[tuple[int, int]]:
     poll = select.poll()
     for file in files:
-        poll.register(file, events)
-    return poll.poll(None if timeout_s is None else timeout_s * 1000)
+        poll.register(file, select.POLLIN)
+    return poll.poll(timeout_s * 1000)
 
 
 def _send(peer: socket.socket, container: str, number: int, *files: int) -> None:
@@ -410,6 +485,7 @@ def main(home: Path, role: str) -> None:
         os._exit(1)
 
     threading.excepthook = end
+    signal.signal(signal.SIGUSR1, lambda *_: None)  # for Calls.stop
     Answerer(home, server, version).run()
     os._exit(0)
 

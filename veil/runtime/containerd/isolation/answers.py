@@ -2,7 +2,6 @@
 
 import os
 import re
-import shutil
 import subprocess
 import sys
 import threading
@@ -11,48 +10,57 @@ from pathlib import Path
 from veil.durable import replace_file
 from veil.errors import ContainerFailed
 from veil.processes import subprocesses
-from veil.runtime.containerd.isolation import answerer
+from veil.runtime.containerd.isolation import answerer, trap
 from veil.runtime.machine.cgroups import UNLIMITED, roots, set_limits
 from veil.runtime.machine.leftovers import cgroup_members, kill_all, remove_cgroups
-from veil.runtime.machine.programs import search_path
 
 START_DEADLINE_S = 30.0
 
 KERNEL_LEAST = (5, 9)
-"""From this version on, Linux reports that a listener has no process left."""
+"""From this version on, Veil covers a guest's /proc and /sys."""
+
+KERNEL_HOLDING = (5, 19)
+"""From this version on, Linux can hold a caller still while its answer is written."""
+
+GUESTS_READ = "guests read this machine's memory and load by sysinfo(2)"
 
 _PTRACE_SCOPE = Path("/proc/sys/kernel/yama/ptrace_scope")
 
 
 def is_kernel_too_old() -> bool:
-    return _version(os.uname().release, "") < KERNEL_LEAST
+    return _kernel_version() < KERNEL_LEAST
 
 
 def why_unanswered() -> str:
-    """Returns why this machine cannot answer containers' system calls; empty if it can. Blocks."""
-    if is_kernel_too_old():
-        return "Linux is older than 5.9"
-    if os.uname().machine not in answerer.SYSINFO_CALLS:
-        return f"Veil does not know the system calls of {os.uname().machine}"
+    """Returns why this machine cannot answer guests' sysinfo(2), and how to change that; empty if it can. Blocks."""
+    if _kernel_version() < KERNEL_HOLDING:
+        return "Linux is older than 5.19; install a newer kernel"
+    if os.uname().machine not in trap.MACHINES:
+        return f"Veil does not know the system calls of {os.uname().machine}; lend an x86-64 or arm64 machine"
     if _PTRACE_SCOPE.exists() and _PTRACE_SCOPE.read_text().strip() == "3":
-        return "kernel.yama.ptrace_scope is 3"
+        return "kernel.yama.ptrace_scope is 3; boot with 2 or less"
     try:
-        command = [shutil.which("runc", path=search_path()) or "runc", "--version"]
-        printed = subprocesses.run(command, capture_output=True, text=True, timeout=START_DEADLINE_S, check=True).stdout
-    except (OSError, subprocess.SubprocessError) as error:
-        return f"runc does not say its version: {error}"
-    if _version(printed, "runc version ") < (1, 1) or _version(printed, "libseccomp: ") < (2, 5):
-        return "runc is older than 1.1, or its libseccomp older than 2.5"
+        subprocesses.run(_trap_program(), capture_output=True, text=True, timeout=START_DEADLINE_S, check=True)
+    except subprocess.CalledProcessError as error:  # a process can have only one listener
+        return f"{error.stderr.strip()}; run the node outside of any sandbox that traps system calls"
+    except (OSError, subprocess.TimeoutExpired) as error:
+        return f"the trial of the trap did not run: {error}; restart the node"
     return ""
 
 
-def _version(text: str, after: str) -> tuple[int, ...]:
-    match = re.search(rf"{after}v?(\d+)\.(\d+)", text)
-    return tuple(map(int, match.groups())) if match else ()
+def _trap_program() -> list[str]:
+    """Returns a command that also runs with containerd's variables."""
+    libraries = os.environ.get("LD_LIBRARY_PATH")
+    prefix = ["env", f"LD_LIBRARY_PATH={libraries}"] if libraries else []
+    return [*prefix, sys.executable, "-I", "-S", trap.__file__]
+
+
+def _kernel_version() -> tuple[int, ...]:
+    return tuple(map(int, re.findall(r"\d+", os.uname().release)[:2]))
 
 
 class Answers:
-    """Keeps the answerer of ``home`` running in ``cgroup``; runc reaches it at ``address``. Every method blocks."""
+    """Keeps the answerer of ``home`` running in ``cgroup``; it listens at ``address``. Every method blocks."""
 
     def __init__(self, home: Path, address: Path, cgroup: str) -> None:
         self.address = address
@@ -76,6 +84,10 @@ class Answers:
                 f"the process that answers containers does not start: {keeper.problem or 'it is silent'}",
                 hint=f"see {self._home / answerer.ANSWERER}.log",
             )
+
+    def trap_command(self, id: str) -> list[str]:
+        """Returns the command to put in front of the shim of container ``id``, so that its calls come here."""
+        return [*_trap_program(), str(self.address), id]
 
     def leave(self) -> None:
         """Lets the processes go on without the node."""

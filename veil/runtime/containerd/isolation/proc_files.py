@@ -80,7 +80,6 @@ def of_processors(count: int) -> dict[str, str | bytes]:
     return {
         "cpuinfo": cpuinfo(_machines("cpuinfo"), count),
         "online": _machines("online") if count >= processors(0) else cpu_list(count),
-        "affinity": ((1 << count) - 1).to_bytes(-(-count // 64) * 8, "little"),
     }
 
 

@@ -47,24 +47,12 @@ def default_profile() -> dict[str, Any]:
     }
 
 
-def answered_profile(address: str, id: str, *, processors: bool) -> dict[str, Any]:
-    """Returns a profile by which the answerer at ``address`` gets the sysinfo(2) of container ``id``.
-
-    With ``processors`` the answerer also reports how many there are. Their numbers are then made up, so pinning a thread succeeds
-    and does nothing: otherwise all containers would crowd on the first. The container may not add a listener of its own, which
-    could let a call through to the kernel.
-    """
-    answered = ["sysinfo", "sched_getaffinity"] if processors else ["sysinfo"]
-    rules: list[dict[str, Any]] = [
-        {"names": answered, "action": "SCMP_ACT_NOTIFY"},
-        _allow("seccomp", {"index": 1, "value": _NEW_LISTENER, "valueTwo": 0, "op": "SCMP_CMP_MASKED_EQ"}),
-    ]
-    if processors:
-        rules.append({"names": ["sched_setaffinity"], "action": "SCMP_ACT_ERRNO", "errnoRet": 0})
-    ruled = {name for rule in rules for name in rule["names"]}
+def guest_profile() -> dict[str, Any]:
+    """Returns the profile of a guest. It may not add a listener of its own, which could let sysinfo(2) through to the kernel."""
     allowed, *others = default_profile()["syscalls"]
-    allowed = {**allowed, "names": [name for name in allowed["names"] if name not in ruled]}
-    return {**default_profile(), "listenerPath": address, "listenerMetadata": id, "syscalls": [allowed, *others, *rules]}
+    allowed = {**allowed, "names": [name for name in allowed["names"] if name != "seccomp"]}
+    no_listener = _allow("seccomp", {"index": 1, "value": _NEW_LISTENER, "valueTwo": 0, "op": "SCMP_CMP_MASKED_EQ"})
+    return {**default_profile(), "syscalls": [allowed, *others, no_listener]}
 
 
 def _allow(name: str, argument: dict[str, Any]) -> dict[str, Any]:

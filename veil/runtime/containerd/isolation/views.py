@@ -1,7 +1,7 @@
 """Shows each container a machine of its own size, because programs size themselves by what they read.
 
-Every container finds its own memory, load and processors in five files and in sysinfo(2). The files are rewritten as often as
-the kernel counts the load. A guest also loses the rest of /proc and /sys; the owner's monitors keep it.
+Every container finds its own memory, load and processors in five files, which are rewritten as often as the kernel counts the
+load. A guest also finds them in sysinfo(2), and loses the rest of /proc and /sys; the owner's monitors keep it.
 All the files lie on a ramfs, for which statfs(2) has no figures.
 """
 
@@ -20,14 +20,14 @@ from typing import Any
 from veil.concurrency.loops import on_beat
 from veil.errors import ContainerFailed
 from veil.runtime.containerd.isolation import proc_files
-from veil.runtime.containerd.isolation.answerer import CONTAINERS
-from veil.runtime.containerd.isolation.answers import Answers, is_kernel_too_old, why_unanswered
+from veil.runtime.containerd.isolation.answerer import CALLS, CONTAINERS
+from veil.runtime.containerd.isolation.answers import GUESTS_READ, Answers, is_kernel_too_old, why_unanswered
 from veil.runtime.containerd.isolation.covers import cover
 from veil.runtime.containerd.isolation.groups import ContainerGroups
 from veil.runtime.containerd.isolation.guest_files import write
 from veil.runtime.containerd.isolation.guest_view import GuestView
 from veil.runtime.containerd.isolation.proc_files import OPTIONS, PLACES, Load, Memory, is_own, processors
-from veil.runtime.containerd.isolation.seccomp import answered_profile
+from veil.runtime.containerd.isolation.seccomp import default_profile, guest_profile
 from veil.runtime.containerd.spec import NAME_FILES
 from veil.runtime.machine.cgroups import roots
 from veil.runtime.machine.mounts import bind_read_only, make_private, mount, unmount
@@ -45,7 +45,7 @@ class Views:
     """Keeps the views of the containers in one namespace of the containerd at ``socket``. Its synchronous methods block."""
 
     def __init__(self, socket: Path, namespace: str, groups: ContainerGroups) -> None:
-        self._home = socket.parent / "veil-views" / namespace
+        self._home = _home_of(socket, namespace)
         self._containers = self._home / CONTAINERS
         self._homes = (self._containers, socket.parent / "veil-own" / namespace)
         """The containers that 0.8.0 made have their files in the second."""
@@ -62,7 +62,7 @@ class Views:
     def open(self) -> None:
         """Finds out what this machine can do, and joins the answerer of the containers that run."""
         if reason := why_unanswered():
-            log.warning("containers see this machine's memory and load: %s", reason)
+            log.warning("%s: %s", GUESTS_READ, reason)
         self._is_answered = not reason
         try:
             if self._containers.exists():
@@ -88,24 +88,23 @@ class Views:
         """Ends the answerers, whichever node has started them."""
         self._answers.end()
 
-    def add_to(self, runtime: Mapping[str, Any], spec: ContainerSpec, *, is_runc: bool) -> dict[str, Any]:
+    def add_to(self, runtime: Mapping[str, Any], spec: ContainerSpec) -> dict[str, Any]:
         """Returns the specification ``runtime`` with the container's view."""
         places = [place for place in PLACES.values() if os.path.exists(place)]
         mounts = [
             self._mount(spec.id, old["destination"]) if spec.guest and old in NAME_FILES else old for old in runtime["mounts"]
         ]
         linux, annotations = dict(runtime["linux"]), {}
-        if self._is_answered and is_runc:
-            has_fewer = self._groups.has_share and processors(
-                spec.cpu_milli or self._groups.room_of(spec).cpu_milli
-            ) < processors(0)
-            pins = not spec.guest and not spec.cpu_milli
-            linux["seccomp"] = answered_profile(str(self._answers.address), spec.id, processors=has_fewer and not pins)
         if spec.guest and not is_kernel_too_old():
             annotations[_COVERED] = _WITH_GPUS if spec.devices else "yes"
             linux |= {"maskedPaths": [], "readonlyPaths": ["/proc/sys"]}  # the covers include the others
+            linux["seccomp"] = guest_profile()
         mounts += [self._mount(spec.id, place) for place in places]
         return {**runtime, "mounts": mounts, "linux": linux, "annotations": annotations}
+
+    def trap_command(self, id: str, spec: Mapping[str, Any]) -> list[str]:
+        """Returns the command that traps a guest's sysinfo(2) and starts its shim; empty if no call is to be trapped."""
+        return self._answers.trap_command(id) if self._is_answered and needs_covers(spec) else []
 
     def _mount(self, id: str, place: str) -> dict[str, Any]:
         source = self._containers / id / os.path.basename(place)
@@ -196,9 +195,32 @@ class Views:
             shutil.rmtree(home / id, ignore_errors=True)
 
 
+def view_warnings(socket: Path, namespace: str) -> list[str]:
+    """Returns why guests under runc read the machine's figures, each with the next step. Blocks."""
+    warnings = []
+    if reason := why_unanswered():
+        warnings.append(f"{GUESTS_READ}: {reason}")
+    old = {file.parent for file in _home_of(socket, namespace).glob(f"{CONTAINERS}/*/{CALLS}+*")}
+    if old:
+        warnings.append(f"{GUESTS_READ} if 0.9.0 started them; restart the containers that it started ({len(old)} left)")
+    return warnings
+
+
+def _home_of(socket: Path, namespace: str) -> Path:
+    return socket.parent / "veil-views" / namespace
+
+
 def needs_covers(spec: Mapping[str, Any]) -> bool:
     """True if a container of this specification must not start before :meth:`Views.cover`."""
     return _COVERED in spec.get("annotations", {})
+
+
+def without_listener(spec: dict[str, Any]) -> dict[str, Any]:
+    """Returns a specification by which runc traps no call. Those that 0.9.0 wrote ask it for a listener."""
+    if "listenerPath" not in spec["linux"].get("seccomp", {}):
+        return spec
+    profile = guest_profile() if needs_covers(spec) else default_profile()
+    return {**spec, "linux": {**spec["linux"], "seccomp": profile}}
 
 
 def _count_in(directory: Path) -> int:
