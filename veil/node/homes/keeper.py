@@ -106,7 +106,10 @@ class NamesKeeper:
         return encode(StandbyAnswer(replicas=replicas, deposit=None if is_known else deposit))
 
     def _still_wanted(self, replicas: list[HeldReplica]) -> tuple[HeldReplica, ...]:
-        """Returns the replicas without those of former holders, as far as the chain and the other reports show."""
+        """Returns the replicas without those of former holders, as far as the chain and the other reports show.
+
+        A ready replica stays while its workload is paused or has too few others, because it may be the one that scaling kept.
+        """
         by_workload: dict[ObjectId, dict[ReplicaKey, bool]] = {}
         for replica in replicas:
             key = _key_of(replica)
@@ -114,8 +117,12 @@ class NamesKeeper:
         wanted: set[ReplicaKey] = set()
         for workload_id, serving in by_workload.items():
             workload = find_workload(self._view, workload_id)
-            if workload is not None and not workload.has_ended:
-                wanted.update(wanted_among(serving, workload.generation, workload.envelope.replicas))
+            if workload is None or workload.has_ended:
+                continue
+            counted = wanted_among(serving, workload.generation, workload.envelope.replicas)
+            wanted.update(counted)
+            if workload.envelope.steering.paused or sum(serving[key] for key in counted) < workload.envelope.replicas:
+                wanted.update(key for key, is_ready in serving.items() if is_ready)
         return tuple(replica for replica in replicas if _key_of(replica) in wanted)
 
     def _admitted_replicas(self, sender: PeerId, question: StandbyQuestion) -> list[HeldReplica]:

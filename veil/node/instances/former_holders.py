@@ -5,15 +5,18 @@ A replica that the plan removes has some time to begin stopping, and then its gr
 the replica again, because the coordinator may have been away. Only :mod:`veil.node.instances.ended_claims` are final.
 """
 
-from collections.abc import Callable
+import sys
+from collections.abc import Callable, Collection, Container, Mapping
 
 from veil.kube_rules.selectors import dig
 from veil.manifest.kubernetes.task_pools import is_task
 from veil.node.instances.ended_claims import EndedClaims
 from veil.node.instances.holders import Holders
-from veil.node.instances.replicas import instances_of
+from veil.node.instances.location import leaf_of
+from veil.node.instances.replicas import instances_of, placed_instances
 from veil.objects import revisions
 from veil.placement.holder import Holder
+from veil.placement.log.leaves import hash_of
 from veil.rollout.instance import desired_and_observed, desired_of
 from veil.rollout.names import instance_name
 from veil.rollout.plan import next_step
@@ -50,63 +53,99 @@ class FormerHolders:
         self._is_home = is_home
         self._patience_s = PATIENCE_LEASES * lease_s
         self._going_since_s: dict[ReplicaKey, float] = {}
+        self._rolled_out_since_s: dict[tuple[ObjectId, int], float] = {}
+        self._before_restart = set(map(leaf_of, placed_instances(store)))
+        """The leaves that this node showed at its start, until their nodes have reported."""
 
     def has(self, holder: Holder, status: InstanceStatus) -> bool:
         """True if ``holder``, which reports ``status``, must get nothing. One that is new here gets no time to stop."""
         key = holder.key
         if self._ended.has(holder.bound.leaf):
             return True
-        if self._holders.has(holder) or not self._is_home(key.object_id):
+        if not self._is_new(holder, status) or not self._is_home(key.object_id):
             return False
         workload = next(iter(self._store.grouped("Workload", object_of).of(key.object_id)), None)
-        if workload is None or _is_surely_wanted(desired_of(workload), key, status):
-            return False
-        self._note_rollout(workload)
-        return self._ended.has(holder.bound.leaf) or bool(self._going(workload, {key: status}))
+        return workload is not None and bool(self._going(workload, {key: status}, first_to_go={key}))
+
+    def _is_new(self, holder: Holder, status: InstanceStatus) -> bool:
+        """True if the holder was not listed, or takes the end of its work back."""
+        before = self._holders.status_of(holder)
+        if before is not None:
+            return before.has_ended and not status.has_ended
+        leaf = hash_of(holder.bound.leaf).hex()
+        was_shown = leaf in self._before_restart
+        self._before_restart.discard(leaf)
+        return not was_shown
 
     def review(self) -> None:
         """Removes the holders whose time to stop is over, and notes the rollouts that have ended."""
         now_s = self._clock.monotonic_s()
         going_since_s = {}
+        rolled_out_since_s = {}
         for workload in self._store.list("Workload"):
-            if is_task(workload) or not self._is_home(object_of(workload)):
+            workload_id = object_of(workload)
+            if is_task(workload) or not self._is_home(workload_id):
                 continue
-            desired = desired_of(workload)
-            places = self._holders.places_of(object_of(workload))
-            doubtful = {key: status for key, (_, status) in places.items() if not _is_surely_wanted(desired, key, status)}
-            for key in self._going(workload, doubtful) if doubtful else ():
+            statuses = {key: status for key, (_, status) in self._holders.places_of(workload_id).items()}
+            for key in self._going(workload, statuses, first_to_go=self._going_since_s):
                 going_since_s[key] = self._going_since_s.get(key, now_s)
-                grace_s = self._grace_s(workload, key) if doubtful[key].phase == TERMINATING else 0
+                grace_s = self._grace_s(workload, key) if statuses[key].phase == TERMINATING else 0
                 if now_s - going_since_s[key] > self._patience_s + grace_s:
                     self._holders.remove(key)
-            self._note_rollout(workload)
+            generation = desired_of(workload).generation
+            if self._ended.rolled_out(workload_id) < generation and self._is_rolled_out(workload):
+                since_s = self._rolled_out_since_s.get((workload_id, generation), now_s)
+                rolled_out_since_s[workload_id, generation] = since_s
+                has_old = any(key.generation < generation for key in self._holders.places_of(workload_id))
+                if now_s - since_s > self._patience_s and not has_old:
+                    self._ended.note_rollout(workload_id, generation)
         self._going_since_s = going_since_s
+        self._rolled_out_since_s = rolled_out_since_s
         self._ended.forget_deleted()
 
-    def _going(self, workload: Obj, statuses: dict[ReplicaKey, InstanceStatus]) -> list[ReplicaKey]:
-        """Returns those of the replicas that are stopping, or that the plan removes. They need not have an Instance yet."""
+    def _going(
+        self, workload: Obj, statuses: Mapping[ReplicaKey, InstanceStatus], *, first_to_go: Container[ReplicaKey]
+    ) -> list[ReplicaKey]:
+        """Returns those of the replicas that have to go. They need not have an Instance yet.
+
+        Where the plan has a choice it takes those ``first_to_go``, so that their nodes cannot turn it by reporting good health.
+        """
+        doubtful = self._doubtful(workload, statuses)
+        if not doubtful:
+            return []
         desired, observed = self._state_of(workload)
         by_name = {instance.name: instance for instance in observed}
-        names = {key: instance_name(workload["metadata"]["name"], key.generation, key.replica) for key in statuses}
+        names = {key: instance_name(workload["metadata"]["name"], key.generation, key.replica) for key in doubtful}
         for key, name in names.items():
-            shown = by_name.get(name)
-            if shown is None or not shown.is_placed or shown.phase != statuses[key].phase:
-                by_name[name] = _as_reported(name, key, statuses[key])
+            if key in first_to_go and statuses[key].phase != TERMINATING:
+                by_name[name] = _as_worst(name, key, statuses[key])
         removed = set(next_step(desired, by_name.values()).remove)
-        return [key for key, name in names.items() if name in removed or statuses[key].phase == TERMINATING]
+        placed = {instance.replica for instance in observed if instance.generation == desired.generation and instance.is_placed}
+        going = []
+        for key, name in names.items():
+            if statuses[key].phase == TERMINATING or (name in removed and not _awaits_successor(desired, key, placed)):
+                going.append(key)
+        return going
 
-    def _note_rollout(self, workload: Obj) -> None:
-        """Ends the claims of earlier templates once all replicas of the present one serve, and no earlier one is left."""
-        workload_id = object_of(workload)
-        generation = desired_of(workload).generation
-        if self._ended.rolled_out(workload_id) >= generation:
-            return
-        if any(key.generation < generation for key in self._holders.places_of(workload_id)):
-            return
+    def _doubtful(self, workload: Obj, statuses: Mapping[ReplicaKey, InstanceStatus]) -> list[ReplicaKey]:
+        """Returns those of the replicas that the plan might remove. Most workloads have none, and so need no plan."""
+        desired = desired_of(workload)
+        held = self._holders.places_of(object_of(workload))
+        has_higher = any(key.replica >= desired.replicas and key.generation == desired.generation for key in held)
+        has_choice = has_higher and not desired.goes_by_number
+        is_idle = desired.is_over or (desired.ends and desired.paused)
+        doubtful = []
+        for key, status in statuses.items():
+            may_go = has_choice or key.replica >= desired.replicas or (is_idle and not status.has_ended)
+            if key.generation < desired.generation or (key.generation == desired.generation and may_go):
+                doubtful.append(key)
+        return doubtful
+
+    def _is_rolled_out(self, workload: Obj) -> bool:
+        """True if all replicas of the present template serve, and nothing keeps an earlier one."""
         desired, observed = self._state_of(workload)
-        serving = sum(instance.available for instance in observed if instance.generation == generation)
-        if serving >= desired.replicas > 0 and not desired.paused and not desired.partition:
-            self._ended.note_rollout(workload_id, generation)
+        serving = sum(instance.available for instance in observed if instance.generation == desired.generation)
+        return serving >= desired.replicas > 0 and not desired.paused and not desired.partition
 
     def _state_of(self, workload: Obj) -> tuple[Desired, list[Observed]]:
         return desired_and_observed(workload, instances_of(self._store, object_of(workload)), self._clock.now_s())
@@ -120,22 +159,14 @@ class FormerHolders:
         return min(grace_s, GRACE_MAX_S) if isinstance(grace_s, int) and not dig(template, ["taskPool"]) else GRACE_MAX_S
 
 
-def _is_surely_wanted(desired: Desired, key: ReplicaKey, status: InstanceStatus) -> bool:
-    """True if the workload asks for this very replica, or if the store has yet to show its template."""
-    if key.generation != desired.generation:
-        return key.generation > desired.generation
-    is_idle = desired.is_over or (desired.ends and desired.paused)
-    return key.replica < desired.replicas and (status.has_ended or not is_idle)
+def _awaits_successor(desired: Desired, key: ReplicaKey, placed: Collection[int]) -> bool:
+    """True for an old replica of a rollout that has not begun for it. It has to serve on while no coordinator acts."""
+    if key.generation == desired.generation or desired.is_over or not desired.replicas:
+        return False
+    return key.replica < desired.replicas and key.replica not in placed if desired.ordered else not placed
 
 
-def _as_reported(name: str, key: ReplicaKey, status: InstanceStatus) -> Observed:
-    return Observed(
-        name=name,
-        generation=key.generation,
-        replica=key.replica,
-        phase=status.phase,
-        ready=status.ready,
-        restarts=status.restarts,
-        node="its holder",
-        is_heard=True,
-    )
+def _as_worst(name: str, key: ReplicaKey, status: InstanceStatus) -> Observed:
+    """Returns the replica as one that has a node, and fares worse than any other."""
+    phase = status.phase if status.has_ended else ""
+    return Observed(name=name, generation=key.generation, replica=key.replica, phase=phase, restarts=sys.maxsize, node=name)

@@ -97,10 +97,10 @@ class Holders:
 
     # what other parts ask
 
-    def has(self, holder: Holder) -> bool:
-        """True if the holder is listed with this very claim."""
+    def status_of(self, holder: Holder) -> InstanceStatus | None:
+        """Returns the holder's last status; None unless it is listed with this very claim."""
         place = self._by_workload.get(holder.key.object_id, {}).get(holder.key)
-        return place is not None and place[0].bound.leaf == holder.bound.leaf
+        return place[1] if place is not None and place[0].bound.leaf == holder.bound.leaf else None
 
     def find(self, instance: Obj) -> Holder | None:
         """Returns the holder of the place that the Instance shows: its own, or for a task its slot."""

@@ -30,7 +30,7 @@ from veil.wire.codec import decode, encode
 from veil.wire.objects import object_id
 from veil.wire.peers.services import NAMES_DEPOSIT, STANDBY_NAMES, NamesDeposit, StandbyAnswer
 from veil.wire.peers.status import StatusRecord
-from veil.wire.placement.rounds import Renew
+from veil.wire.placement.rounds import InstanceStatus, Renew
 from veil.wire.policy import DAY_S
 
 pytestmark = pytest.mark.looptime
@@ -241,3 +241,6 @@ async def test_a_replica_that_was_scaled_away_gets_no_names_and_no_connections(s
     await scene.turns(4)
     assert not await lab.reaches(city)
     assert await city.directory.ask_committee(SPACE, None) is None
+    lab.run(0, InstanceStatus(phase="Running"))
+    await scene.turns(4)
+    assert await lab.reaches(city), "an unready claim pushes no ready replica out"

@@ -10,7 +10,8 @@ from tests.unit.node.world import HELLO
 from veil.api.kinds import WORKLOAD
 from veil.node.instances import ended_claims
 from veil.node.instances.ended_claims import EndedClaims
-from veil.node.instances.former_holders import PATIENCE_LEASES
+from veil.node.instances.former_holders import PATIENCE_LEASES, FormerHolders
+from veil.placement.log.leaves import key_of
 from veil.wire.compatibility import ENDORSEMENTS
 from veil.wire.peers.services import ServicesQuestion
 from veil.wire.peers.status import STATUS, StatusRecord
@@ -138,3 +139,35 @@ async def test_the_record_is_bounded_and_goes_with_its_workload(world, monkeypat
     world.world.anchor("Workload", HELLO, b"", generation=3)
     world.node.state.reports.former_holders.review()
     assert world.world.store.list(ended_claims.KIND) == []
+
+
+async def test_a_replica_that_scaling_removed_does_not_push_the_kept_one_out(world):
+    old = await held_by_a_liar(world)
+    kept = world.true_claim(world.host, HELLO, generation=2, replica=1)
+    await apply(world, 2, replicas=2)
+    await report(world, kept)
+    await report(world, old, UNREADY)
+    await apply(world, 2, replicas=1)
+    world.node.state.reports.former_holders.review()
+    await go_on(world, {old: RUNNING, kept: RUNNING})
+    assert await gifts(world, old) == set()
+    assert list(world.node.state.reports.holders.places_of(HELLO)) == [key_of(kept.leaf)]
+
+
+async def test_a_replica_serves_on_while_no_coordinator_begins_its_rollout(world):
+    old = await held_by_a_liar(world)
+    await apply(world, 3, ordered=True)
+    await go_on(world, {old: RUNNING})
+    assert await gifts(world, old) == SERVING
+
+
+async def test_a_restart_of_the_home_node_ends_no_grace_period_and_no_rollout(world):
+    old = await held_by_a_liar(world)
+    await roll_out(world)
+    reports = world.node.state.reports
+    reports.holders.remove(key_of(old.leaf))
+    reports.former_holders = FormerHolders(
+        world.world.store, reports.holders, reports.ended_claims, world.local.clock, is_home=bool, lease_s=30
+    )
+    reports.former_holders.review()
+    assert await gifts(world, old, STOPPING) == {"NAMES"}
