@@ -104,9 +104,10 @@ class Authority:
         return bool(role) and self._past.read(ROLES, role, account) is not None
 
     def was_given_rights(self, namespace: NamespaceId, account: Address) -> bool:
-        """True if the namespace's owner has ever given the account a right there."""
+        """True if the namespace's owner lets the account edit there, or has taken back all its rights, whichever they were."""
         owner = self._owner(namespace)
-        return owner is not None and self._past.read(RIGHTS, namespace, owner, account) is not None
+        row = self._past.read(RIGHTS, namespace, owner, account) if owner is not None else None
+        return row is not None and (not row[3] or Right.EDIT in Right(row[3]))
 
     def _owner(self, namespace: NamespaceId) -> Address | None:
         row = self._past.read(OBJECTS, KINDS["Namespace"], namespace_object_id(namespace))

@@ -203,6 +203,8 @@ class CatchingUp:
                 if self.is_ahead(ledger.end):
                     self._ledgers.adopt(Ledger(namespace, head, ledger.floor, ledger.rows))
             except VeilError as error:
+                if isinstance(error, Forbidden) and self._members.generation(namespace):
+                    self._ledgers.refused.add(namespace)
                 log.warning("the ledger of 0x%s at %s: %s", namespace.hex(), peer_id_text(peer)[-8:], error.message)
 
     async def _read(self, peer: PeerId, namespace: NamespaceId) -> Ledger | None:
@@ -235,8 +237,10 @@ class CatchingUp:
         """
         head = ledger.head
         assert head is not None, "an empty ledger was read"
+        replaced = [row for key, row in self._ledgers.of(ledger.namespace).rows.items() if key not in ledger.rows]
+        rows = [*ledger.rows.values(), *replaced]
         try:
-            await self._checking.check(head, ledger.rows.values())
+            await self._checking.check(head, rows)
         except (Untrusted, Forbidden):
             for seat in (seats := self._members.seats(ledger.namespace)):
                 try:
@@ -244,9 +248,9 @@ class CatchingUp:
                 except VeilError:
                     continue
                 if seat_head is not None and seat_head.update == head.update:
-                    signed = head if self._checking.writer_counts(head) else seat_head
+                    signed = head if self._checking.writer_counts(head, rows) else seat_head
                     head = self._checking.joined(signed, (*head.receipts, *seat_head.receipts), seats)
-            await self._checking.check(head, ledger.rows.values())
+            await self._checking.check(head, rows)
         return head
 
     # answering
@@ -262,7 +266,7 @@ class CatchingUp:
             return encode(LedgerAnswer(head=None))
         head = ledger.head
         if not question.after and self._checking.has_read_chain:
-            head = await self._checking.with_present_writer(head)
+            head = await self._checking.with_present_writer(head, ledger.rows.values())
             if receipt := await self.confirm(head):
                 head = self._checking.joined(head, [receipt], self._members.seats(question.namespace))
             self._ledgers.confirm(head)

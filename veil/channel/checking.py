@@ -4,10 +4,10 @@ The writer chooses the block that an update names, so its right counts as of now
 once, and a founder was once the whole cluster. For the same reason a node accepts no update before it has read the chain.
 
 The receipts may be those of the home nodes at the update's block, which a node knows for the chain's last hour. A ledger outlasts
-both its home nodes and its last writer, because their successors sign its newest update again when they are asked for it.
+its home nodes and its last writer if their successors have it: they sign its newest update again when they are asked for it.
 """
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from contextlib import suppress
 
 from msgspec.structs import replace
@@ -17,7 +17,7 @@ from veil.channel.signatures import ChannelSignatures
 from veil.errors import ChainUnavailable, DeadlineExceeded, Forbidden, SignatureInvalid, Untrusted
 from veil.store.projection import Projection
 from veil.types import Address
-from veil.wire.channel import RECEIPTS_MAX, Attested, Row, Update
+from veil.wire.channel import EVERY_BLOCK, RECEIPTS_MAX, Attested, Row, Update
 from veil.wire.policy import has_standby_channel
 
 SEEN_WITHIN_S = 2.0
@@ -46,8 +46,8 @@ class Checking:
         tip = self._projection.tip()
         return tip.number if tip else 0
 
-    async def check(self, attested: Attested, rows: Iterable[Row]) -> None:
-        """Checks a certified update, and the ``rows`` that this node would take with it.
+    async def check(self, attested: Attested, rows: Collection[Row]) -> None:
+        """Checks a certified update, and the ``rows`` that this node would take or give up with it.
 
         Raises Untrusted, Forbidden, ChainUnavailable.
         """
@@ -64,21 +64,32 @@ class Checking:
         if count < needed:
             raise Untrusted(f"update {update.number} has the receipts of {count} of {len(seats)} home nodes")
 
-    async def check_origin(self, attested: Attested, rows: Iterable[Row]) -> None:
-        """Checks all but the receipts. Raises as :meth:`check` does.
-
-        A row from a block that is yet to come would outlast its namespace, and count in the next one of that name. On standby
-        another organisation has checked each row.
-        """
+    async def check_origin(self, attested: Attested, rows: Collection[Row]) -> None:
+        """Checks all but the receipts. Raises as :meth:`check` does."""
         if not self.has_read_chain:
             raise ChainUnavailable("this node has not read the chain since its start", hint="`veil doctor` says why")
-        block = 0 if self._is_standby else newest_block_in(rows)
+        block = self.needed_block(attested.update, rows)
         with suppress(DeadlineExceeded):
             await self._projection.wait_until(lambda: self._newest_block >= block, SEEN_WITHIN_S)
-        if not self.writer_counts(attested):
+        if self.is_of_earlier_life(attested.update):
+            raise Untrusted(f"update {attested.update.number} is of a deleted namespace of that name")
+        if not self.writer_counts(attested, rows):
             raise _not_a_writer(self._writer_of(attested), attested.update)
         if self._newest_block < block:
             raise Untrusted(f"update {attested.update.number} names block {block}, which this node has not read")
+
+    def needed_block(self, update: Update, rows: Collection[Row]) -> int:
+        """Returns the block that this node must have read before it takes the update.
+
+        What names a block that is yet to come would outlast its namespace, and count in the next one of that name. A standstill
+        can keep the very last block from some nodes.
+        """
+        blocks = [row.template_block for row in rows if row.envelope or row.template_block != EVERY_BLOCK]
+        return max([update.block, *blocks]) - self._is_standby
+
+    def is_of_earlier_life(self, update: Update) -> bool:
+        """True if the update is older than its namespace, which has taken a deleted one's name."""
+        return update.block < self._projection.life_block(update.namespace)
 
     def check_proposal(self, proposal: Attested) -> None:
         """Checks that the writer may make a new update. Raises SignatureInvalid, Forbidden."""
@@ -89,30 +100,30 @@ class Checking:
         if self._is_standby and not self._present.is_of_owner(namespace, writer):
             raise Forbidden(f"{writer} does not own the namespace 0x{namespace.hex()}", hint="repeat it when blocks come")
 
-    def may_write(self, account: Address, update: Update) -> bool:
-        """True if the registry would accept the update's changes from ``account`` now."""
-        kinds = {row.kind for row in update.rows} | {kind for kind, _ in update.dropped}
+    def may_write(self, account: Address, update: Update, rows: Collection[Row] = ()) -> bool:
+        """True if the registry would accept the update's changes, and these further ``rows``, from ``account`` now."""
+        kinds = {row.kind for row in (*update.rows, *rows)} | {kind for kind, _ in update.dropped}
         return self._present.may_write(update.namespace, account, kinds)
 
-    def writer_counts(self, attested: Attested) -> bool:
-        """True if a certified update counts by its writer."""
+    def writer_counts(self, attested: Attested, rows: Collection[Row]) -> bool:
+        """True if a certified update and ``rows`` count by its writer."""
         writer = self._signatures.writer_of(attested.update, attested.signature)
-        return writer is not None and self._answers_for(writer, attested.update)
+        return writer is not None and self._answers_for(writer, attested.update, rows)
 
-    def _answers_for(self, account: Address, update: Update) -> bool:
+    def _answers_for(self, account: Address, update: Update, rows: Collection[Row]) -> bool:
         """True if a certified update counts with the signature of ``account``.
 
         On standby that includes a machine that the present owner has removed since: another organisation has checked its right,
         and its writes may still wait for the chain.
         """
         if not self._is_standby:
-            return self.may_write(account, update)
-        is_of_owner = self.may_write(account, update) and self._present.is_of_owner(update.namespace, account)
+            return self.may_write(account, update, rows)
+        is_of_owner = self.may_write(account, update, rows) and self._present.is_of_owner(update.namespace, account)
         return is_of_owner or self._present.has_held_owners_role(update.namespace, account)
 
-    async def with_present_writer(self, head: Attested) -> Attested:
-        """Returns the head of a checked ledger. If its writer has lost the right that this node has, this node signs it."""
-        if self.writer_counts(head) or not self._answers_for(self._signatures.account, head.update):
+    async def with_present_writer(self, head: Attested, rows: Collection[Row]) -> Attested:
+        """Returns the head of a checked ledger. If its writer lacks the right that this node has, this node signs it."""
+        if self.writer_counts(head, rows) or not self._answers_for(self._signatures.account, head.update, rows):
             return head
         return replace(head, signature=await self._signatures.write(head.update))
 
@@ -137,11 +148,6 @@ class Checking:
         operators = {seat.operator for seat in seats}
         ordered = sorted(by_signer, key=lambda account: (account not in operators, account))
         return replace(attested, receipts=tuple(by_signer[account] for account in ordered[:RECEIPTS_MAX]))
-
-
-def newest_block_in(rows: Iterable[Row]) -> int:
-    """Returns the newest block in which one of the existing objects got its template."""
-    return max((row.template_block for row in rows if row.envelope), default=0)
 
 
 def _not_a_writer(account: Address, update: Update) -> Forbidden:

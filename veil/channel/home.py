@@ -107,6 +107,8 @@ class Home:
             return ReceiptAnswer(
                 reason=Reasons.ABSTAINS, message="this node has not yet learned what happened before its journal began"
             )
+        if not self._members.is_standby and self._ledgers.is_in_doubt(update.namespace):
+            return ReceiptAnswer(reason=Reasons.ABSTAINS, message="the namespace has a ledger whose writer lacks the right")
         if digest(update) != ledger.digest and not self._journal.has_signed(update):
             try:
                 self._require_newest(proposal)

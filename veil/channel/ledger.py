@@ -83,6 +83,11 @@ class Ledger:
         """Returns the number and digest of the newest update. The ledger must have a head."""
         return LedgerHead(namespace=self.namespace, number=self.number, update=self.digest)
 
+    @property
+    def has_foreign_rows(self) -> bool:
+        """True if it has an object of another namespace, which no update can have put there."""
+        return any(namespace_of(object_id) != self.namespace for _, object_id in self.rows)
+
     def after(self, update: Update, head: Attested | None = None) -> "Ledger":
         """Returns the ledger after the next update, which ``head`` attests.
 
@@ -129,4 +134,7 @@ def assembled(head: Attested, floor: int, rows: Iterable[Row]) -> Ledger:
     by_key = {(row.kind, ObjectId(row.object_id)): row for row in rows}
     if head.update.state != state_of(floor, by_key.values()):
         raise Untrusted("a ledger that does not match its newest update")
-    return Ledger(head.update.namespace, head, floor, by_key)
+    ledger = Ledger(head.update.namespace, head, floor, by_key)
+    if ledger.has_foreign_rows:
+        raise Untrusted("a ledger with an object of another namespace")
+    return ledger

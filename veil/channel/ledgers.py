@@ -20,8 +20,15 @@ class Ledgers:
     def __init__(self, journal: ChannelJournal, projection: Projection) -> None:
         self._journal = journal
         self._projection = projection
-        self._known = {ledger.namespace: ledger for ledger in journal.ledgers()}
-        self._unchecked = {namespace: self._known[namespace] for namespace in journal.unchecked()}
+        self._known: dict[NamespaceId, Ledger] = {}
+        for ledger in journal.ledgers():
+            if ledger.has_foreign_rows:  # releases before 0.10.0 stored such a ledger
+                log.warning("the ledger of 0x%s is forged: it has objects of other namespaces", ledger.namespace.hex())
+            else:
+                self._known[ledger.namespace] = ledger
+        self._unchecked = {namespace: self._known[namespace] for namespace in journal.unchecked() & self._known.keys()}
+        self.refused: set[NamespaceId] = set()
+        """The namespaces of which another member has shown a ledger whose writer lacks the right."""
         self._subscribers: list[Callable[[NamespaceId], None]] = []
         projection.put_ahead(row for ledger in self._known.values() for row in _object_rows(ledger.rows.values()))
 
@@ -47,6 +54,10 @@ class Ledgers:
         """Returns the ledgers of an earlier release that :meth:`adopt` has not replaced, also those that are set aside."""
         return [self._known.get(namespace, stored) for namespace, stored in self._unchecked.items()]
 
+    def is_in_doubt(self, namespace: NamespaceId) -> bool:
+        """True if the namespace's only ledger is set aside or refused. A new one would replace a former owner's objects."""
+        return namespace not in self._known and (namespace in self._unchecked or namespace in self.refused)
+
     def set_aside(self, namespace: NamespaceId) -> bool:
         """Stops showing and serving a ledger, which stays in the journal. Returns False if it was not shown."""
         ledger = self._known.pop(namespace, None)
@@ -54,11 +65,10 @@ class Ledgers:
             self._projection.put_ahead((), gone=ledger.rows)
         return ledger is not None
 
-    def forget(self, namespace: NamespaceId) -> None:
-        """Removes a ledger for good."""
-        self._journal.remove(self.of(namespace))
-        self._unchecked.pop(namespace, None)
-        self.set_aside(namespace)
+    def forget(self, ledger: Ledger) -> None:
+        """Removes a ledger that is set aside for good."""
+        self._journal.remove(ledger)
+        self._unchecked.pop(ledger.namespace, None)
 
     def ends(self) -> tuple[LedgerHead, ...]:
         """Returns the end of each ledger, sorted by namespace."""

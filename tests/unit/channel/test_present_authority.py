@@ -6,6 +6,7 @@ from contextlib import closing, suppress
 from unittest.mock import AsyncMock
 
 import pytest
+from msgspec.structs import replace
 
 from tests.unit.channel.standby.founders import STANDBY, founded
 from tests.unit.channel.world import API, CONTRACT, HALF, NAMESPACE, SPACE, WEB, WORKLOAD, cluster, envelope
@@ -13,25 +14,31 @@ from veil.chain.records import Right
 from veil.chain.transactions.signer import LocalSigner
 from veil.channel.authority import organisation_seats
 from veil.channel.home import RECEIPT, Reasons
-from veil.channel.ledger import next_number, state_of
+from veil.channel.ledger import Ledger, next_number, state_of
 from veil.channel.signatures import ChannelSignatures
 from veil.channel.spreading import CERTIFIED
 from veil.errors import VeilError
-from veil.wire.channel import Attested, ReceiptAnswer, Row, Update
+from veil.wire.channel import EVERY_BLOCK, Attested, ReceiptAnswer, Row, Update
 from veil.wire.codec import decode, encode
 from veil.wire.nodes import prove_possession
-from veil.wire.objects import Envelope
-from veil.wire.policy import write_policy
+from veil.wire.objects import KINDS, Envelope, object_id
+from veil.wire.policy import changed, write_policy
 
 pytestmark = pytest.mark.looptime
 
 
-async def made_up(writer, signers, *, block=1, template_block=1):
-    """Returns a ledger's first update, which creates the workload WEB."""
-    template = {"template_generation": 2, "template_block": template_block, "template_seed": bytes(32)}
-    row = Row(kind=WORKLOAD, object_id=WEB, generation=2, envelope=envelope(), **template)
-    chained = {"number": next_number(0, 1), "before": b"", "state": state_of(0, [row])}
-    update = Update(namespace=HALF, block=block, rows=(row,), dropped=(), **chained)
+ROW = Row(WORKLOAD, WEB, generation=2, envelope=envelope(), template_generation=2, template_block=1, template_seed=bytes(32))
+
+
+def namespace_called(name):
+    return encode(Envelope(kind="Namespace", namespace="", name=name, uid=bytes(16)))
+
+
+async def made_up(writer, signers, *, block=1, state=(), **fields):
+    """Returns a ledger's first update, which creates the workload WEB. It can claim to lead to another ``state``."""
+    row = replace(ROW, **fields)
+    chained = {"number": next_number(0, 1), "before": b"", "state": state_of(0, state or [row])}
+    update = Update(namespace=row.object_id[:16], block=block, rows=(row,), dropped=(), **chained)
     receipts = [await ChannelSignatures(31337, CONTRACT, node.signer).receive(update) for node in signers]
     signature = await ChannelSignatures(31337, CONTRACT, writer.signer).write(update)
     return Attested(update=update, signature=signature, receipts=tuple(receipts))
@@ -113,14 +120,24 @@ async def test_a_writer_completes_no_update_that_its_home_node_has_made_up(tmp_p
 async def test_an_owner_leaves_no_object_for_the_next_namespace_of_that_name(tmp_path):
     async with cluster(tmp_path, count=2, homes=1) as world:
         owner, other = world.nodes
-        assert not await accepts(other, await made_up(owner, [owner], block=2**40, template_block=2**40))
-        assert await accepts(other, await made_up(owner, [owner], block=2**40))
+        block = len(world.ledger.blocks) - 1
+        assert not await accepts(other, await made_up(owner, [owner], block=block, template_block=2**40))
+        assert not await accepts(other, await made_up(owner, [owner], block=2**40))
+        await accepts(other, await made_up(owner, [owner], block=block, envelope=b"", template_block=EVERY_BLOCK))
+        assert other.channel.ledgers.all()
+        await owner.chain.delete_object(NAMESPACE, SPACE, 1)
+        await owner.chain.set_policy(write_policy(changed(STANDBY, {"channel_standby": False})))
+        await other.chain.apply_object(NAMESPACE, SPACE, 0, namespace_called("default"))
+        await other.chain.apply_object(WORKLOAD, WEB, 0, envelope())
+        await world.settle()
+        await other.channel.sync()
+        assert other.replicas() == 1
 
 
 async def test_a_node_accepts_nothing_before_it_has_read_the_chain(tmp_path):
     async with cluster(tmp_path, count=2, homes=1) as world:
         owner, other = world.nodes
-        attested = await made_up(owner, [owner], block=len(world.ledger.blocks))
+        attested = await made_up(owner, [owner], block=len(world.ledger.blocks) - 1)
         await other.end()
         other.open()
         await world.settle()
@@ -136,7 +153,7 @@ async def test_a_founder_alone_certifies_nothing_and_a_seat_counts_from_its_admi
         await world.settle()
         assert not await accepts(founder, await made_up(founder, [founder]))
         joiner = world.add(1, LocalSigner.generate())
-        world.nodes.remove(joiner)
+        world.nodes.pop()
         proof = prove_possession(joiner.identity, joiner.chain.cluster, joiner.signer.address)
         await joiner.chain.register_node_with_proof(joiner.peer, joiner.signer.address, proof)
         await founder.chain.approve_node(joiner.peer)
@@ -183,8 +200,7 @@ async def test_the_next_owner_of_a_name_needs_no_ledger_of_the_last_one(tmp_path
         await founders.go_on()
         await founders.alpha.delete()
         await founders.alpha.switch.delete_object(NAMESPACE, SPACE, 1)
-        namespace = Envelope(kind="Namespace", namespace="", name="default", uid=bytes(16))
-        await founders.beta.switch.apply_object(NAMESPACE, SPACE, 0, encode(namespace))
+        await founders.beta.switch.apply_object(NAMESPACE, SPACE, 0, namespace_called("default"))
         await asyncio.sleep(30)
         assert [machine.channel.ledgers.all() for machine in founders.machines] == [[]] * 4
         founders.cut_off(founders.gamma)
@@ -196,10 +212,11 @@ async def test_the_next_owner_of_a_name_needs_no_ledger_of_the_last_one(tmp_path
 async def test_a_stored_ledger_of_a_home_node_without_a_right_is_set_aside_and_not_lost(tmp_path):
     async with cluster(tmp_path, count=1) as world:
         owner, home = world.nodes[0], await newcomer_to(world)
-        await world.set_homes([home])
+        await set_right(world, home, Right.VIEW)
         owner.channel.ledgers.take(await made_up(home, [home]))
         await update_to_this_release(world, owner)
         assert owner.replicas() is None
+        await owner.apply(API, envelope("api"))
         await set_right(world, home, Right.WRITE)
         await owner.channel.sync()
         assert owner.replicas() == 1
@@ -216,3 +233,48 @@ async def test_a_former_editors_objects_outlast_an_update_and_reach_a_new_member
         await set_right(world, editor, Right.NONE)
         await update_to_this_release(world, owner)
         assert (owner.replicas(), (await newcomer_to(world)).replicas()) == (2, 2)
+
+
+async def hide_in_a_ledger(world, node, **fields):
+    """Gives ``node`` a ledger that has the workload WEB, although its update shows another object."""
+    head = await made_up(node, [node], block=len(world.ledger.blocks) - 1, state=[ROW], **fields)
+    node.channel.ledgers.adopt(ledger := Ledger(head.update.namespace, head, 0, {(WORKLOAD, WEB): ROW}))
+    return ledger
+
+
+async def test_a_ledger_brings_no_object_of_another_namespace(tmp_path):
+    async with cluster(tmp_path, count=1) as world:
+        owner, stranger, mine = world.nodes[0], await newcomer_to(world), object_id("mine", "")
+        await stranger.chain.apply_object(NAMESPACE, mine, 0, namespace_called("mine"))
+        await stranger.chain.set_home_peers(mine[:16], [stranger.peer])
+        await world.settle()
+        ledger = await hide_in_a_ledger(world, stranger, object_id=object_id("mine", "web"))
+        await owner.channel.sync()
+        assert owner.replicas() is None
+        owner.channel.ledgers.adopt(ledger)
+        await update_to_this_release(world, owner)
+        assert owner.replicas() is None
+
+
+async def test_a_whole_ledger_needs_the_right_to_each_of_its_kinds(tmp_path):
+    async with cluster(tmp_path, count=2) as world:
+        owner, home = world.nodes
+        await world.set_homes([home])
+        await hide_in_a_ledger(world, home, kind=KINDS["GitSource"])
+        for right, replicas in ((Right.EDIT, None), (Right.WRITE, 1)):
+            await set_right(world, home, right)
+            await owner.channel.sync()
+            assert owner.replicas() == replicas
+
+
+async def test_a_home_node_begins_no_rival_of_a_ledger_that_it_has_refused(tmp_path):
+    async with cluster(tmp_path, count=2, homes=1) as world:
+        owner, former = world.nodes
+        former.channel.ledgers.take(await made_up(former, [former]))
+        await set_right(world, former, Right.NONE)
+        await owner.channel.sync()
+        for replicas in (1, 2):
+            await owner.apply(API, envelope("api", replicas=replicas))
+            await world.settle()
+        await former.channel.sync()
+        assert (former.replicas(WEB), former.replicas(API)) == (1, 2)
