@@ -8,6 +8,7 @@ import asyncio
 import logging
 import random
 from collections.abc import Awaitable, Callable, Collection, Sequence
+from contextlib import suppress
 
 from veil.chain.transactions.batching import Batcher
 from veil.channel.authority import majority
@@ -52,6 +53,15 @@ RETURN_MAX_S = 30.0
 
 RETURN_AGAIN_S = 0.5
 
+HEARING_MAX_S = 20.0
+"""How long one member may take to show its ledgers before a removal."""
+
+SILENT_MAX_S = 86_400.0
+"""How long a removal that asks for all signers waits for a silent one, while enough others answer."""
+
+SILENCE_STEP_MAX_S = 600.0
+"""One unanswered question adds at most this to a signer's silence: this node may have been away since the last one."""
+
 Confirm = Callable[[Attested], Awaitable[bytes]]
 """Returns this node's own receipt for the newest update of a ledger; empty if it gives none."""
 
@@ -71,6 +81,10 @@ class CatchingUp:
         """:meth:`after_absence` sets this event. It is cleared when this node may have missed updates."""
         self._has_given_up = False
         self._syncs = 0
+        self.awaited: dict[NamespaceId, set[PeerId]] = {}
+        """The nodes for which the last :meth:`fetch_all` failed, by namespace. This node stands for a doubt about its ledger."""
+        self._silent_s: dict[PeerId, float] = {}
+        self._counted_s = 0.0
         self._check_batcher = Batcher[None, None](self._check, most=LEDGER_ROWS_MAX, name="compare the ledgers")
         mesh.serve(HEADS, self._serve_heads)
         mesh.serve(LEDGER, self._serve_ledger)
@@ -106,22 +120,68 @@ class CatchingUp:
         """
         await self._check_batcher(None)
 
-    async def fetch_all(self, namespaces: Collection[NamespaceId]) -> bool:
-        """Asks the signers of ``namespaces`` once. True if this node then has every write that was acknowledged before the call.
+    async def fetch_all(self, namespaces: Collection[NamespaceId], *, all_signers: bool = False) -> bool:
+        """Asks the signers of ``namespaces`` once. True if this node then has all that enough of them show.
 
-        That is so if the signers that it did not hear are too few to certify anything.
+        A signer that lies, or lacks a write's certificate, can hide the write while the others that have it are silent.
+        ``all_signers`` waits for each of those, up to SILENT_MAX_S.
         """
-        signers = {self._members.seats(namespace) for namespace in namespaces}
-        others = {seat.peer for seats in signers for seat in seats} - {self._members.own}
+        own = self._members.own
+        signers = {namespace: {seat.peer for seat in self._members.seats(namespace)} for namespace in namespaces}
+        peers = set[PeerId]().union(*signers.values())
+        signed = {namespace: self._signed_number(namespace) for namespace in namespaces if own in signers[namespace]}
+        witnesses = self._witnesses() if own in peers and not self._members.is_standby else set()
+        heard = await self._hear(peers | witnesses, namespaces)
+        unchecked = set() if self._members.is_standby else {ledger.namespace for ledger in self._ledgers.unchecked()}
+        self.awaited = {}
+        for namespace, seats in signers.items():
+            if seats and len(seats & heard) < self._enough_of(len(seats)):
+                self.awaited[namespace] = seats - heard
+            elif namespace in unchecked or signed.get(namespace, 0) > self._ledgers.of(namespace).number:
+                self.awaited[namespace] = {own}
+            elif own in seats and witnesses and heard <= {own}:
+                self.awaited[namespace] = witnesses
+        if all_signers and not self.awaited:
+            silent = self._count_silence(peers - heard)
+            self.awaited = {namespace: seats & silent for namespace, seats in signers.items() if seats & silent}
+        return not self.awaited
+
+    def _enough_of(self, seats: int) -> int:
+        """Returns how many signers have to answer. Half include one of every majority, but cannot complete its update."""
+        return (seats + 1) // 2 if self._members.is_standby else seats // 2 + 1
+
+    def _signed_number(self, namespace: NamespaceId) -> int:
+        """Returns the number of the last update that this node has signed, if that can still be completed; else 0."""
+        update = self._journal.last_signed(namespace)
+        return update.number if update is not None and self._members.signs_at(update.block) else 0
+
+    def _witnesses(self) -> set[PeerId]:
+        """Returns further members to ask, living ones first. A home node may be new in that role, or have lost its journal."""
+        alive = set(self._members.alive())
+        others = [member.peer for member in self._mesh.members() if member.peer != self._members.own and not member.is_small]
+        others = [peer for peer in others if peer in alive] or others
+        return set(random.sample(others, min(len(others), FIRST_ASKED_MAX)))
+
+    async def _hear(self, peers: set[PeerId], namespaces: Collection[NamespaceId]) -> set[PeerId]:
+        """Returns the nodes whose ledgers of ``namespaces`` this node has after asking ``peers``."""
         heard = set() if self._journal.is_new else {self._members.own}
 
         async def hear(peer: PeerId) -> None:
-            unread = await self._read_ahead(peer)
-            if unread is not None and unread.isdisjoint(namespaces):
-                heard.add(peer)
+            with suppress(TimeoutError):
+                async with asyncio.timeout(HEARING_MAX_S):
+                    if await self._read_ahead(peer, namespaces) == set():
+                        heard.add(peer)
 
-        await asyncio.gather(*map(hear, others))
-        return all(sum(seat.peer not in heard for seat in seats) < majority(seats) for seats in signers)
+        await asyncio.gather(*map(hear, peers - {self._members.own}))
+        return heard
+
+    def _count_silence(self, unheard: set[PeerId]) -> set[PeerId]:
+        """Returns those of ``unheard`` that have been silent for less than SILENT_MAX_S."""
+        now_s = asyncio.get_running_loop().time()
+        step_s = min(now_s - self._counted_s, SILENCE_STEP_MAX_S)
+        self._counted_s = now_s
+        self._silent_s = {peer: self._silent_s.get(peer, -step_s) + step_s for peer in unheard}
+        return {peer for peer in unheard if self._silent_s[peer] < SILENT_MAX_S}
 
     async def _check(self, writes: Sequence[None]) -> list[Exception | None]:
         await self._hear_majority(RETURN_AGAIN_S if self._has_given_up else RETURN_MAX_S, others_s=0.0)
@@ -174,7 +234,7 @@ class CatchingUp:
         unread = await self._read_ahead(peer)
         return unread is not None and not (whole and unread)
 
-    async def _read_ahead(self, peer: PeerId) -> set[NamespaceId] | None:
+    async def _read_ahead(self, peer: PeerId, only: Collection[NamespaceId] | None = None) -> set[NamespaceId] | None:
         """Reads what is ahead at ``peer``. Returns the namespaces in which it still is; None if it did not answer."""
         own = HeadsAnswer(heads=self._ledgers.ends())
         try:
@@ -183,6 +243,7 @@ class CatchingUp:
         except VeilError as error:
             log.info("%s does not say where the ledgers end: %s", peer_id_text(peer)[-8:], error.message)
             return None
+        heads = tuple(head for head in heads if only is None or head.namespace in only)
         for head in heads:
             if self.is_ahead(head):
                 await self.read(peer, head.namespace)

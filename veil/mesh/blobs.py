@@ -68,11 +68,11 @@ class Receiving:
             self._durable_bytes = self.size_bytes
 
 
-def pushed_files(directory: Path) -> Iterator[tuple[PeerId, os.stat_result]]:
+def pushed_files(directory: Path) -> Iterator[tuple[PeerId, Path, os.stat_result]]:
     """Yields each content of the store in ``directory`` that counts against a peer's quota. It writes nothing."""
     for marker in directory.glob(f"{PUSHED_BY}/*/*"):
         with suppress(FileNotFoundError):
-            yield PeerId(bytes.fromhex(marker.parent.name)), (directory / marker.name).stat()
+            yield PeerId(bytes.fromhex(marker.parent.name)), directory / marker.name, (directory / marker.name).stat()
 
 
 class BlobStore:

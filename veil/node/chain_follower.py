@@ -137,14 +137,15 @@ class ChainFollower:
         log.info("this node has caught up with the chain")
 
     async def reach_head(self) -> bool:
-        """True if the projection has, within REACH_HEAD_S, all events that the chain has now."""
+        """True if the projection has, within REACH_HEAD_S, all events that the endpoint has, and nothing shows that it lags."""
+        known_rv = self._projection.head()[0]
         try:
             head = await self._chain.head()
             await self._projection.wait_until(lambda: self._projection.head()[0] >= head.rv, REACH_HEAD_S)
         except VeilError as error:
             log.debug("the projection may lack events: %s", error.message)
             return False
-        return not self.problem and not self.last_read_failure()
+        return head.rv >= known_rv and not (self.problem or self.clock_problem or self.last_read_failure())
 
     def _on_projection_change(self) -> None:
         """Notes the arrival of a new block, and ignores other changes of the projection."""

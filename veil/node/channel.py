@@ -15,10 +15,11 @@ from veil.chain.ports import Objects
 from veil.channel.channel import Channel
 from veil.channel.generations import in_channel, on_chain
 from veil.concurrency.task_set import TaskSet
+from veil.identity import peer_id_text
 from veil.node.loop import LevelLoop
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
-from veil.types import Address, Generation, NamespaceId, ObjectId, namespace_of
+from veil.types import Address, Generation, NamespaceId, ObjectId, PeerId, namespace_of
 from veil.wire.objects import KINDS
 from veil.wire.policy import has_standby_channel, names_channel, read_policy
 
@@ -35,6 +36,11 @@ SETTLE_S = 15.0
 
 LAST_WRITES_S = 2.0
 """How long after a standstill other nodes may still finish writes through the channel."""
+
+LONG_WAIT_S = 3600.0
+"""After so long without a complete view the node reports that its removals wait."""
+
+AWAITED_SHOWN = 3
 
 
 @lru_cache(maxsize=2)  # asked for at every change of the chain
@@ -74,6 +80,8 @@ class ChannelSwitch:
         self._fetching: asyncio.Task[None] | None = None
         """Fetches the ledgers after the node's start, and after each standstill."""
         self._settling: LevelLoop | None = None
+        self._waits: dict[bool, tuple[float, str]] = {}
+        """Since when and for what the view of all namespaces is incomplete, with and without ``all_signers``."""
 
     @property
     def is_standby(self) -> bool:
@@ -100,19 +108,44 @@ class ChannelSwitch:
         if self._channel is not None and not self._is_current:
             await self._channel.catching_up.after_absence()
 
-    async def complete_view(self, namespace: NamespaceId | None = None) -> bool:
-        """True if the projection has every write that was acknowledged before the call, in ``namespace`` or else in all.
+    async def complete_view(self, namespace: NamespaceId | None = None, *, all_signers: bool = False) -> bool:
+        """True if the projection has all that the chain's endpoint and enough signers show now, in ``namespace`` or else in all.
 
-        It asks the chain and the channel's signers each time, because a node cannot tell by itself that it has missed a write.
+        It asks each time, because a node cannot tell by itself that it has missed a write. An endpoint can lag unnoticed, and
+        :meth:`veil.channel.catching_up.CatchingUp.fetch_all` says what signers can hide.
         """
+        awaited = await self._fetch_view(namespace, all_signers=all_signers)
+        if namespace is None:
+            since_s, _ = self._waits.pop(all_signers, (asyncio.get_running_loop().time(), ""))
+            if awaited:
+                self._waits[all_signers] = since_s, awaited
+        return not awaited
+
+    @property
+    def removals_problem(self) -> str:
+        """Returns what removals have waited for since LONG_WAIT_S; empty for nothing."""
+        for _, (since_s, awaited) in sorted(self._waits.items()):
+            if asyncio.get_running_loop().time() - since_s >= LONG_WAIT_S:
+                return f"unused data has stayed for over {LONG_WAIT_S / 60:.0f} minutes: this node waits for {awaited}"
+        return ""
+
+    async def _fetch_view(self, namespace: NamespaceId | None, *, all_signers: bool) -> str:
+        """Returns what the view waits for; empty if it is complete."""
         if not self._is_current or not await self._reach_head():
-            return False
+            return "the chain"
         if self._channel is None:
-            return True
+            return ""
+        catching_up = self._channel.catching_up
         existing = {namespace_of(row.object_id) for row in self._projection.objects(KINDS["Namespace"])}
-        if not await self._channel.catching_up.fetch_all({namespace} if namespace else existing):
-            return False
-        return await self._reach_head() and self._is_current  # a ledger forgets what the chain has got meanwhile
+        if not await catching_up.fetch_all({namespace} if namespace else existing, all_signers=all_signers):
+            return "; ".join(self._describe(*entry) for entry in sorted(catching_up.awaited.items())[:AWAITED_SHOWN])
+        is_current = await self._reach_head() and self._is_current  # a ledger forgets what the chain has got meanwhile
+        return "" if is_current else "the chain"
+
+    def _describe(self, namespace: NamespaceId, peers: set[PeerId]) -> str:
+        envelope = self._projection.names.namespace_envelope(namespace)
+        names = sorted(row.name or peer_id_text(row.peer) for row in self._projection.nodes() if row.peer in peers)
+        return f"the ledger of {envelope.name if envelope else namespace.hex()} at {', '.join(names)}"
 
     def _policy_address(self) -> str:
         """Returns the address of the channel's contract in the cluster's policy; empty for none."""

@@ -99,7 +99,7 @@ class Duties:
             Periodic("console's certificate", parts.listeners.console.reload_certificate, certificates.POLL_S),
             Periodic("memory at rest", memory.TrimAtRest().look, memory.REST_S),
             Periodic("old transcripts", self._prune_transcripts, PRUNE_S),
-            Periodic("data of deleted claims", self._prune_claims, PRUNE_S, removes=True),
+            Periodic("data of deleted claims", self._prune_claims, PRUNE_S, removes=True, all_signers=True),
             Periodic("unnamed contents", upkeep.sweep.sync, PRUNE_S if parts.base.small else SWEEP_S, removes=True),
             Periodic("unused name keys", parts.state.name_keys.sweep, PRUNE_S, removes=True),
             once_caught_up("keys of retired epochs", parts.keys.retired.sync, PRUNE_S),
@@ -144,7 +144,7 @@ class Duties:
             if not follower.caught_up:
                 return
             if loop.removes:
-                is_current = await channel.complete_view()
+                is_current = await channel.complete_view(all_signers=loop.all_signers)
             else:
                 is_current = channel.has_ledgers and not self._parts.health.absence.has_slept
             if is_current:

@@ -43,6 +43,8 @@ class Periodic:
 
     Each pass then needs :meth:`veil.node.channel.ChannelSwitch.complete_view`, which asks other members: give it a long period.
     """
+    all_signers: bool = False
+    """True if it removes the only copy of something, so that its view also waits for a minority of silent signers."""
     woken_by_kinds: tuple[str, ...] = ()
     """Every change of an object of these kinds wakes it."""
     woken_by_registry: bool = False

@@ -155,6 +155,10 @@ class ChainReader:
         if self.incomplete:
             raise MeshUnavailable(f"{self.incomplete} objects lack a part that no reachable member has")
 
+    def has_read(self, namespace: str) -> bool:
+        """True if the store shows all objects of a namespace as the projection has them."""
+        return namespace_of(object_id(namespace, "")) not in {namespace_of(key[1]) for key in self._due}
+
     # objects
 
     def _row_changed(self, key: Key) -> None:

@@ -3,30 +3,31 @@
 The mark does not decode envelopes. It takes every string of 32 bytes in them for a digest, so it also covers the fields and kinds
 of later releases. Other contents, such as keys, pads, the log's leaves and evidence, are never touched here.
 
-A writer copies parts before its transaction, which may come much later. So a part goes soon only if this node has seen an object
-*release* it: name it, and then name it no more. Any other part has to be UNCLAIMED_S old. A restart forgets the releases, which
-only delays a removal. Replicas and `rollout undo` need no old part: bindings and Revisions hold their templates themselves.
+A writer copies parts before its transaction, which may come much later. So a part goes soon only if this node has seen the part's
+own object *release* it: name it, and then name it no more. Any other part has to be UNCLAIMED_S older than the newest block here,
+because an endpoint may lag. A restart forgets the releases, which only delays a removal. Replicas and `rollout undo` need no old
+part: bindings and Revisions hold their templates themselves.
 """
 
 import asyncio
 import logging
 import re
 from collections.abc import Awaitable, Callable, Iterable
-from contextlib import suppress
 from dataclasses import dataclass
 
 from veil import __version__
 from veil.mesh.blobs import BlobStore
+from veil.mesh.part_files import part_kind, part_owners
 from veil.store.ahead import Key
 from veil.store.deleted_claims import HELD_S
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
 from veil.store.tables import UNDO_S
 from veil.types import Clock, Digest, PeerId
-from veil.wire.codec import Message, canonical
+from veil.wire.codec import Message
 from veil.wire.compatibility import release_of
-from veil.wire.objects import KINDS, Annex, Body, Demand, SealedPart
-from veil.wire.policy import least_version_in
+from veil.wire.objects import KINDS, Body
+from veil.wire.policy import has_standby_channel, least_version_in, names_channel
 
 log = logging.getLogger(__name__)
 
@@ -47,9 +48,6 @@ GAP_MAX_S = 1800.0
 REMOVED_AT_ONCE = 256
 """How many files are removed before the node's other work gets a turn."""
 
-PARTS = (Body, Annex, SealedPart, Demand)
-
-_BY_TAG = {canonical(kind.__struct_config__.tag): kind for kind in PARTS}
 _DIGEST = re.compile(rb"\x58\x20(?=(.{32}))", re.DOTALL)  # RFC 8949, section 3.1: a byte string of length 32
 
 
@@ -59,11 +57,16 @@ def digests_in(envelope: bytes) -> list[Digest]:
 
 
 def named_contents(projection: Projection) -> set[Digest]:
-    """Returns what objects name, on the chain or ahead of it, and what the deleted claims name that can come back."""
-    rows = [*projection.objects(), *projection.objects_behind()]
-    for row in projection.objects_ahead():
-        if anchored := projection.anchored_object(row.kind, row.object_id):
-            rows.append(anchored)
+    """Returns what objects name, and the deleted claims that can come back.
+
+    A row that a ledger overrides counts until the chain follows. With a channel that is always on, the chain never does.
+    """
+    rows = list(projection.objects())
+    if has_standby_channel(projection.policy()) or not names_channel(projection.policy()):
+        rows += projection.objects_behind()
+        for row in projection.objects_ahead():
+            if anchored := projection.anchored_object(row.kind, row.object_id):
+                rows.append(anchored)
     named = {digest for row in rows for digest in digests_in(row.envelope)}
     tip = projection.tip()
     for deleted in projection.deleted().values():
@@ -91,6 +94,7 @@ class _UnnamedPart:
     block: int
     """The block of the registry's last event when the part was first found unnamed."""
     waited_s: float = 0.0
+    owners: set[bytes] | None = None
 
 
 class ContentSweep:
@@ -103,8 +107,8 @@ class ContentSweep:
         self._context = context
         self._rows: dict[Key, ObjectRow] = {}
         self._changed: set[Key] = set()
-        self._released: dict[Digest, float] = {}
-        """When each released content was stored. A content that is stored again awaits another write."""
+        self._released: dict[Digest, dict[bytes, float]] = {}
+        """Which objects released each content, and when it had been stored. One that is stored again awaits another write."""
         self._unnamed: dict[Digest, _UnnamedPart] = {}
         self._passed_s = clock.now_s()
         self._parts: dict[Digest, type[Message]] = {}
@@ -122,20 +126,20 @@ class ContentSweep:
             if before is not None and self._is_final(before.block):
                 for digest in set(digests_in(before.envelope)).difference(digests_in(row.envelope) if row else ()):
                     if (stored_s := self._blobs.stored_s(digest)) is not None:
-                        self._released[digest] = stored_s
+                        self._released.setdefault(digest, {})[before.object_id] = stored_s
         self._changed.clear()
 
     async def sync(self) -> None:
-        """Makes one pass. The view must be complete. Raises OSError, StorageUnavailable."""
+        """Makes one pass. The view must be complete. Raises OSError if the folder cannot be listed."""
         if not self._may_judge():
             self._unnamed.clear()
             return
         self._parts = await asyncio.to_thread(self._list_parts)
         self._follow(await asyncio.to_thread(self._stored_times, self._parts.keys() - named_contents(self._projection)))
         for digest in self._released.keys() - self._parts.keys():
-            if not self._blobs.has(digest):
+            if self._blobs.stored_s(digest) is None:
                 del self._released[digest]
-        if due := {digest for digest, part in self._unnamed.items() if self._is_due(digest, part)}:
+        if due := {digest for digest, part in self._unnamed.items() if await self._is_due(digest, part)}:
             await self._remove(list(due - await self._context.audited()))
 
     def _may_judge(self) -> bool:
@@ -151,19 +155,11 @@ class ContentSweep:
         for digest in self._blobs.digests():
             kind = self._parts.get(digest)
             if kind is None and (self._blobs.stored_s(digest) or 0.0) >= new_from_s:
-                kind = self._kind_of(digest)
+                kind = part_kind(self._blobs.path(digest))
             if kind is not None:
                 parts[digest] = kind
         self._listed_s = now_s
         return parts
-
-    def _kind_of(self, digest: Digest) -> type[Message] | None:
-        with suppress(FileNotFoundError, PermissionError), self._blobs.path(digest).open("rb") as file:
-            head = file.read(1 + max(map(len, _BY_TAG)))
-            for tag, kind in _BY_TAG.items():
-                if head.startswith(tag, 1):
-                    return kind
-        return None
 
     def _stored_times(self, digests: Iterable[Digest]) -> dict[Digest, float | None]:
         return {digest: self._blobs.stored_s(digest) for digest in digests}
@@ -183,11 +179,17 @@ class ContentSweep:
             elif stored_s is not None:
                 self._unnamed[digest] = _UnnamedPart(self._parts[digest], stored_s, last_event)
 
-    def _is_due(self, digest: Digest, part: _UnnamedPart) -> bool:
+    async def _is_due(self, digest: Digest, part: _UnnamedPart) -> bool:
         if part.waited_s < KEPT_S or (part.waited_s < UNDO_S and not self._is_final(part.block)):
             return False
-        is_released = part.kind is not Body and self._released.get(digest) == part.stored_s
-        return is_released or self._clock.now_s() - part.stored_s >= UNCLAIMED_S
+        tip = self._projection.tip()
+        if tip is not None and min(self._clock.now_s(), tip.timestamp_s) - part.stored_s >= UNCLAIMED_S:
+            return True
+        if part.kind is Body or digest not in self._released:
+            return False
+        if part.owners is None:
+            part.owners = await asyncio.to_thread(part_owners, self._blobs.path(digest), part.kind)
+        return any(self._released[digest].get(owner) == part.stored_s for owner in part.owners)
 
     def _is_final(self, block: int) -> bool:
         return block <= self._projection.finality(self._context.finality())
@@ -202,6 +204,13 @@ class ContentSweep:
                 named = named_contents(self._projection)
             for digest in due[start : start + REMOVED_AT_ONCE]:
                 if self._unnamed.pop(digest).stored_s == self._blobs.stored_s(digest) and digest not in named:
-                    self._blobs.drop(digest)
-                    log.debug("removed the content %s, which nothing names", digest.hex()[:16])
+                    self._drop(digest)
             await asyncio.sleep(0)
+
+    def _drop(self, digest: Digest) -> None:
+        try:
+            self._blobs.drop(digest)
+        except OSError as error:
+            log.warning("a content cannot be removed: %s. Check the disk for errors", error)
+        else:
+            log.debug("removed the content %s, which nothing names", digest.hex()[:16])

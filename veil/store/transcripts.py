@@ -102,12 +102,16 @@ class Transcripts:
         return self._read(_name(round, role), _transcript_in)
 
     async def demands(self) -> set[Digest]:
-        """Returns the demands of the rounds that this node can evaluate again. Raises StorageUnavailable."""
+        """Returns the demands of the rounds that this node can evaluate again."""
         for name in list(self._files):
             if name.endswith(".member") and name in self._files and self._files[name].demand is None:
-                opened = None
-                with suppress(DigestMismatch):  # an audit reports it
+                try:
                     opened = self._read(name, _opening_in)
+                except DigestMismatch:  # an audit reports it
+                    opened = None
+                except StorageUnavailable as error:
+                    log.warning("a transcript cannot be read, so it keeps no demand: %s", error.message)
+                    continue
                 self._files[name] = self._files[name]._replace(demand=opened.demand if opened else b"")
                 await asyncio.sleep(0)
         return {Digest(file.demand) for file in self._files.values() if file.demand}

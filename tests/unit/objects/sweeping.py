@@ -13,6 +13,7 @@ from veil.objects.sweep import SWEEP_S, ContentSweep, SweepContext
 from veil.types import Clock, Digest
 
 TEN_MINUTES_S = 600
+DAY_S = 86_400
 
 
 class BlobFolder(MutableMapping[Digest, bytes]):
@@ -46,7 +47,8 @@ class BlobFolder(MutableMapping[Digest, bytes]):
 class Sweeps:
     def __init__(self, world: World, directory: Path) -> None:
         self.world = world
-        self.clock = HandClock()
+        self.clock = HandClock(world.ledger.next_timestamp_s)
+        self.makes_blocks = True
         self.stands = False
         self.finality = "latest"
         self.audited = AsyncMock(return_value=set())
@@ -68,7 +70,10 @@ class Sweeps:
         return sum(digest in folder for folder in self.folders)
 
     async def run(self, for_s: float = TEN_MINUTES_S, *, after_s: float = 0) -> None:
-        """Makes the passes of ``for_s``, after ``after_s`` without any."""
+        """Makes the passes of ``for_s``, after ``after_s`` without any. The chain's time then runs a day ahead."""
+        if after_s and self.makes_blocks:
+            self.world.ledger.advance(int(after_s + for_s) + DAY_S)
+            self.world.ledger.mine()
         await self.world.settle()
         self.clock.time_s += after_s
         for _ in range(int(for_s // SWEEP_S)):

@@ -1,7 +1,9 @@
 """Members remove the parts that nothing names, and none that anything may still need."""
 
+import errno
 from dataclasses import replace
 from itertools import count
+from pathlib import Path
 
 import msgspec
 import pytest
@@ -10,13 +12,14 @@ from tests.doubles.api import a_gitsource, a_workload
 from tests.unit.objects.sweeping import TEN_MINUTES_S, Sweeps
 from tests.unit.objects.world import EPOCH, HELLO, cluster, envelope_of, valid
 from tests.unit.wire.examples import example
+from veil.mesh.part_files import PARTS
 from veil.objects import sweep
-from veil.objects.sweep import KEPT_S, PARTS, SWEEP_S, UNCLAIMED_S, digests_in
+from veil.objects.sweep import KEPT_S, SWEEP_S, UNCLAIMED_S, digests_in
 from veil.store.deleted_claims import HELD_S
 from veil.store.tables import UNDO_S
 from veil.store.transcripts import TRANSCRIPT_RETENTION_S, Transcripts
 from veil.wire.codec import canonical, encode
-from veil.wire.objects import KINDS, Annex, Body, DemandEnvelope, Envelope, Resources, SealedName
+from veil.wire.objects import KINDS, Annex, Body, DemandEnvelope, Envelope, Resources, SealedName, object_id
 from veil.wire.placement.rounds import LeafBatch, Open, Transcript
 from veil.wire.policy import NEW_CLUSTER, write_policy
 from veil.wire.steering import Steering
@@ -95,10 +98,12 @@ async def a_body(sweeps):
 
 async def undone_by_a_reorg(sweeps):
     await name(sweeps, digest := await store(sweeps))
-    for node in sweeps.world.nodes:
-        with node.projection.batch() as writer:
-            writer.rollback(node.projection.tip().number - 1)
-    sweeps.world.ledger.blocks.pop()
+    sweeps.finality = "a level that no block reaches"
+    sweeps.world.ledger.reorg(1)
+    sweeps.world.ledger.mine()
+    sweeps.world.ledger.mine()
+    await sweeps.world.settle()
+    sweeps.finality = "latest"
     return digest
 
 
@@ -154,6 +159,7 @@ async def test_both_a_ledger_and_the_chain_behind_it_keep_their_parts(sweeps, is
 async def test_a_deleted_claim_keeps_its_parts_for_seven_days_of_the_chain(sweeps):
     digest = await release(sweeps, kind="PersistentVolumeClaim", steering=Steering(places=("a" * 32,)))
     for seconds, copies in ((HELD_S - 100, 3), (100, 0)):
+        sweeps.makes_blocks = False
         sweeps.world.ledger.advance(seconds)
         sweeps.world.ledger.mine()
         await sweeps.run(after_s=UNCLAIMED_S)
@@ -243,3 +249,36 @@ def test_no_part_has_a_new_field_that_could_name_another():
         "Resources": {"unknown", "needs", "gpu", "filler"},
         "SealedName": {"unknown"},
     }
+
+
+async def test_without_newer_blocks_only_released_parts_go(sweeps):
+    sweeps.makes_blocks = False
+    released = await release(sweeps)
+    named_later = await store(sweeps, encode(Annex(object_id=HELLO, salt=b"new")))
+    await sweeps.run(after_s=4 * UNCLAIMED_S)
+    assert (sweeps.copies(released), sweeps.copies(named_later)) == (0, 3)
+
+
+async def test_an_object_cannot_release_the_part_of_another(sweeps):
+    digest = await release(sweeps, encode(Annex(object_id=object_id("default", "other"))))
+    await sweeps.run()
+    assert sweeps.copies(digest) == 3
+
+
+@pytest.mark.parametrize("call", ["open", "unlink"])
+async def test_a_file_on_a_bad_sector_holds_up_no_other(sweeps, tmp_path, monkeypatch, call):
+    good = await store(sweeps)
+    bad = await store(sweeps, encode(Annex(object_id=HELLO, salt=b"bad")))
+    (tmp_path / "kept" / "unreadable.member").mkdir(parents=True)
+    sweeps.audited.side_effect = Transcripts(tmp_path / "kept", sweeps.clock).demands
+    real = getattr(Path, call)
+
+    def failing(path, *arguments, **options):
+        if path.name == bad.hex():
+            raise OSError(errno.EIO, "Input/output error")
+        return real(path, *arguments, **options)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(Path, call, failing)
+        await sweeps.run(after_s=UNCLAIMED_S)
+    assert (sweeps.copies(good), sweeps.copies(bad)) == (0, 3)

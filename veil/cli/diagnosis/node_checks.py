@@ -55,6 +55,8 @@ ADVICE = {
     "FheReady": "see the node's log for what the evaluator printed",
     "BudgetLeft": "rotate the keys soon, unless KeysRenewed shows a renewal (docs/how-to/rotate-keys.md): nothing is placed once "
     "they are spent",
+    "ViewComplete": "start the nodes that it names, or remove those that are gone for good. If it names this node or the chain, "
+    "see docs/internals/storage.md",
     "LimitsKept": "if you disagree, have an administrator set it back, or leave before then: `veil node leave`",
     "JournalWritable": "free the disk of the node's directory, check that it is mounted for writing",
     "ClockRight": "set the machine's clock (NTP); if it is right, use another RPC endpoint",
@@ -133,7 +135,7 @@ ADVICE_BY_REASON = {
 _UNTRUSTED_CLASSES: tuple[type[Untrusted], ...] = (Untrusted, *Untrusted.__subclasses__())
 _UNTRUSTED = tuple(kind.__name__ for kind in _UNTRUSTED_CLASSES)
 _DIALLED = "Dialled"
-_DISPENSABLE = (_DIALLED, "GuestDiskFixed", "KeyHolders", "KeysRenewed", "LimitsKept", "LimitsEnforced")
+_DISPENSABLE = (_DIALLED, "GuestDiskFixed", "KeyHolders", "KeysRenewed", "LimitsKept", "LimitsEnforced", "ViewComplete")
 """A node still does its work if one of these conditions is False, so they only cause a warning."""
 
 _IN_CLUSTER = "RoomHeld"

@@ -1,44 +1,63 @@
 """Checks for `veil doctor --dir` how full the quotas are that a node gives to other members' contents."""
 
 from collections import defaultdict
+from dataclasses import dataclass, field
 
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.identity import peer_id_text
 from veil.mesh.blobs import pushed_files
+from veil.mesh.part_files import part_kind
 from veil.settings.node import NodeSettings
 from veil.types import PeerId
 
-WEEK_S = 7 * 86_400
-WARNED_WEEKS = 4
-"""The check warns if a quota would be full after this many weeks like the last one."""
+DAY_S = 86_400
+RATES = (("the last day's", 1, 14), ("last week's", 7, 28))
+"""Holds each rate's name, the days that it covers, and how many days ahead it warns.
+
+A day's rate looks less far, because it includes the demands that go with their transcripts. Only objects' parts count for a rate:
+keys and pads come all at once.
+"""
 
 WARNED_SHARE = 0.8
 """The check also warns from this share of a quota on, however slowly it fills."""
 
 
+@dataclass(slots=True)
+class _QuotaUse:
+    used_mib: float = 0.0
+    parts: list[tuple[float, float]] = field(default_factory=list)
+    """Each recent part's age in days, and its size in MiB."""
+
+
 def finding(settings: NodeSettings, now_s: float) -> CheckResult:
     """Returns a warning for the first quota that will be full soon; else how much the contents take."""
-    used_mib: defaultdict[PeerId, float] = defaultdict(float)
-    new_mib: defaultdict[PeerId, float] = defaultdict(float)
+    by_peer = defaultdict[PeerId, _QuotaUse](_QuotaUse)
+    total = _QuotaUse()
     try:
-        for peer, file in pushed_files(settings.directory / "blobs"):
-            used_mib[peer] += file.st_size / 2**20
-            if now_s - file.st_mtime < WEEK_S:
-                new_mib[peer] += file.st_size / 2**20
+        for peer, path, file in pushed_files(settings.directory / "blobs"):
+            age_days = (now_s - file.st_mtime) / DAY_S
+            is_recent_part = any(age_days < days for _, days, _ in RATES) and part_kind(path) is not None
+            for use in (by_peer[peer], total):
+                use.used_mib += file.st_size / 2**20
+                if is_recent_part:
+                    use.parts.append((age_days, file.st_size / 2**20))
     except OSError as error:
         return CheckResult("contents", Level.WARN, f"they cannot be counted: {error}", "run this as the node's user")
-    for peer in sorted(used_mib, key=used_mib.__getitem__, reverse=True):
-        result = _judge(peer_id_text(peer), used_mib[peer], new_mib[peer], settings.mesh.peer_disk_mib, "VEIL_MESH_PEER_DISK_MIB")
+    for peer in sorted(by_peer, key=lambda peer: by_peer[peer].used_mib, reverse=True):
+        result = _judge(peer_id_text(peer), by_peer[peer], settings.mesh.peer_disk_mib, "VEIL_MESH_PEER_DISK_MIB")
         if result.level is not Level.OK:
             return result
-    return _judge("other members", sum(used_mib.values()), sum(new_mib.values()), settings.mesh.disk_mib, "VEIL_MESH_DISK_MIB")
+    return _judge("other members", total, settings.mesh.disk_mib, "VEIL_MESH_DISK_MIB")
 
 
-def _judge(whose: str, used_mib: float, weekly_mib: float, limit_mib: int, setting: str) -> CheckResult:
-    text = f"the contents of {whose} take {used_mib:.0f} of {limit_mib} MiB here"
-    if used_mib < limit_mib <= used_mib + WARNED_WEEKS * weekly_mib:
-        text += f": full in {7 * (limit_mib - used_mib) / weekly_mib:.0f} days at last week's rate"
-    elif used_mib < WARNED_SHARE * limit_mib:
-        return CheckResult("contents", Level.OK, text)
+def _judge(whose: str, use: _QuotaUse, limit_mib: int, setting: str) -> CheckResult:
+    text = f"the contents of {whose} take {use.used_mib:.0f} of {limit_mib} MiB here"
     todo = f"raise {setting} in node.env and restart the node: a member cannot write once no other has room for its contents"
+    free_mib = limit_mib - use.used_mib
+    for name, days, warned_days in RATES:
+        daily_mib = sum(size_mib for age_days, size_mib in use.parts if age_days < days) / days
+        if 0 < free_mib <= warned_days * daily_mib:
+            return CheckResult("contents", Level.WARN, f"{text}: full in {free_mib / daily_mib:.0f} days at {name} rate", todo)
+    if use.used_mib < WARNED_SHARE * limit_mib:
+        return CheckResult("contents", Level.OK, text)
     return CheckResult("contents", Level.WARN, text, todo)

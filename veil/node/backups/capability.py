@@ -109,7 +109,9 @@ def _make_supervision(base: Foundation, state: ClusterState, writer: ChainWriter
 def _make_leftovers(base: Foundation, state: ClusterState, writer: ChainWriter) -> BackupLeftovers:
     acts = partial(state.acting.acts, needs=compatibility.BACKUPS)
     held = partial(_held_claims, state)
-    return BackupLeftovers(state.store, base.clock, acts=acts, apply=writer.apply, delete=writer.delete, held=held)
+    return BackupLeftovers(
+        state.store, base.clock, acts=acts, apply=writer.apply, delete=writer.delete, held=held, has_read=state.reader.has_read
+    )
 
 
 def _holder_at(state: ClusterState, place: str, namespace: str, name: str) -> DataHolder | None:

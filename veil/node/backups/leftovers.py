@@ -17,7 +17,7 @@ LEFTOVERS_S = 240.0
 """How often the node looks for leftovers."""
 
 LEFT_S = 600.0
-"""How long something has to look left over. A node that has just started may not show all objects yet."""
+"""How long passes have to find something left over. The time of passes that were left out does not count."""
 
 
 class BackupLeftovers:
@@ -26,6 +26,7 @@ class BackupLeftovers:
     ``acts`` says whether this node is in charge of a namespace; ``apply`` and ``delete`` write to the chain.
 
     ``held`` returns the directories of deleted claims that can come back: they keep their records.
+    ``has_read`` is false for a namespace in which the store lags behind the projection.
     """
 
     def __init__(
@@ -37,23 +38,31 @@ class BackupLeftovers:
         apply: Callable[[Admitted, Obj | None], Awaitable[Obj]],
         delete: Callable[[Obj], Awaitable[bool]],
         held: Callable[[], Iterable[ClaimAddress]],
+        has_read: Callable[[str], bool],
     ) -> None:
+        self._has_read = has_read
         self._held_claims = held
         self._store = store
         self._clock = clock
         self._acts = acts
         self._apply = apply
         self._delete = delete
-        self._since_s: dict[str, float] = {}
+        self._waited_s: dict[str, float] = {}
+        self._passed_s = clock.monotonic_s()
 
     async def sync(self) -> None:
         """Cleans up what has been left over for LEFT_S. Backups stay in their repository. Raises what the writer raises."""
         now_s = self._clock.monotonic_s()
         leftovers = {obj["metadata"]["uid"]: obj for obj in self._find_leftovers() if self._acts(obj["metadata"]["namespace"])}
-        self._since_s = {uid: self._since_s.get(uid, now_s) for uid in leftovers}
-        for uid, obj in leftovers.items():
-            if now_s - self._since_s[uid] < LEFT_S:
-                continue
+        step_s = min(now_s - self._passed_s, LEFTOVERS_S)
+        self._passed_s = now_s
+        self._waited_s = {uid: self._waited_s.get(uid, -step_s) + step_s for uid in leftovers}
+        due = [
+            obj
+            for uid, obj in leftovers.items()
+            if self._waited_s[uid] >= LEFT_S and self._has_read(obj["metadata"]["namespace"])
+        ]
+        for obj in due:
             if obj["kind"] == RECORD:
                 await self._delete(obj)
             else:

@@ -14,7 +14,13 @@ class OwnersCapability(Capability):
 
     def __init__(self, node: CoreParts) -> None:
         state = node.state
-        self._collector = GarbageCollector(state.store, state.projection, node.upkeep.claims, acts=state.acting.acts)
+        self._collector = GarbageCollector(
+            state.store,
+            state.projection,
+            node.upkeep.claims,
+            acts=state.acting.acts,
+            complete_view=node.upkeep.channel.complete_view,
+        )
 
     def loops(self) -> list[Periodic]:
         kinds = (*ANCHORED_KINDS, "Instance")

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from veil.api.ports import ObjectWriter
 from veil.manifest.schemas import ANCHORED_KINDS
-from veil.node.records.batch import reconcile_each
+from veil.node.records.batch import CompleteView, SharedView, reconcile_each, shared_view
 from veil.objects.metadata.finalizers import FOREGROUND, ORPHAN, finalizers_of
 from veil.objects.metadata.notes import notes_of, shown_digest, uid_in
 from veil.objects.metadata.owners import awaits_node, dependents_in, has_pods, is_gone, owner_envelope, row_of
@@ -26,20 +26,31 @@ Dependents = Callable[[str], dict[str, list[Obj]] | None]
 class GarbageCollector:
     """Deletes and releases dependents. ``acts`` says whether this node is in charge of a namespace."""
 
-    def __init__(self, store: ObjectStore, projection: Projection, writer: ObjectWriter, *, acts: Callable[[str], bool]) -> None:
+    def __init__(
+        self,
+        store: ObjectStore,
+        projection: Projection,
+        writer: ObjectWriter,
+        *,
+        acts: Callable[[str], bool],
+        complete_view: CompleteView,
+    ) -> None:
         self._store = store
         self._projection = projection
         self._writer = writer
         self._acts = acts
+        self._complete_view = complete_view
 
     async def sync(self) -> None:
         """Takes one step for each object that has an owner or is being deleted."""
         candidates = (obj for kind in ANCHORED_KINDS for obj in self._store.grouped(kind, _is_owned_or_deleted).of(True))
         objects = [obj for obj in candidates if self._acts(obj["metadata"].get("namespace") or obj["metadata"]["name"])]
         dependents = cache(partial(dependents_in, store=self._store, projection=self._projection))
-        await reconcile_each(objects, partial(self._reconcile, dependents), for_what="its deletion")
+        await reconcile_each(
+            objects, partial(self._reconcile, dependents, shared_view(self._complete_view)), for_what="its deletion"
+        )
 
-    async def _reconcile(self, dependents: Dependents, obj: Obj) -> None:
+    async def _reconcile(self, dependents: Dependents, is_complete: SharedView, obj: Obj) -> None:
         row = row_of(obj, self._projection)
         if row is None or row.deleting or row.generation != obj["metadata"]["generation"] or not (envelope := envelope_of(row)):
             return
@@ -53,7 +64,10 @@ class GarbageCollector:
                 obj, replace(notes, finalizers=[name for name in notes.finalizers if name != steering.cascade])
             )
         elif steering.owned and shown_digest(obj["metadata"]) == steering.notes:
-            await self._follow_owners(obj, dependents)
+            namespace = obj["metadata"]["namespace"]
+            lacks_owner = any(is_gone(owner, namespace, self._projection) for owner in notes_of(obj).owners.values())
+            if not lacks_owner or (await is_complete(namespace) and row == row_of(obj, self._projection)):
+                await self._follow_owners(obj, dependents)
 
     def _is_cascade_done(self, owner: Obj, cascade: str, dependents: Dependents) -> bool:
         """True if no dependent holds the owner's deletion up."""

@@ -82,6 +82,7 @@ def make_health(
         Condition("FheReady", "InClass", "EvaluatorAway", lambda: epochs.fhe),
         Condition("JournalWritable", "Writable", "NotWritable", lambda: disk.problem),
         Condition("ClockRight", "AgreesWithChain", "DiffersFromChain", lambda: state.follower.clock_problem),
+        Condition("ViewComplete", "NoLongWait", "RemovalsWait", lambda: upkeep.channel.removals_problem),
         Condition("RuntimeReady", "Answers", "Away", lambda: checks.check_runtime(base.runtime)),
         *hosting.conditions(),
         Condition("SignaturesReady", "Verifiable", "NotVerifiable", lambda: work.allowed_images.signed.problem),

@@ -120,7 +120,7 @@ def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
             acts=acting.acts_on,
             is_down=lambda place: node_at(mesh, place) is None,
         ),
-        claim_endings=ClaimEndings(store, projection, claims, acts=acting.acts),
+        claim_endings=ClaimEndings(store, projection, claims, acts=acting.acts, complete_view=channel.complete_view),
         replica_counts=replica_counts,
         membership=_membership(base, state, keys, work, later_parts),
     )

@@ -3,11 +3,23 @@
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Iterable
+from functools import cache
 
 from veil.errors import Conflict, LimitExceeded, NotFound, VeilError
-from veil.types import Obj
+from veil.types import NamespaceId, Obj
+from veil.wire.objects import namespace_id
 
 log = logging.getLogger(__name__)
+
+CompleteView = Callable[[NamespaceId], Awaitable[bool]]
+"""Is :meth:`veil.node.channel.ChannelSwitch.complete_view`."""
+
+SharedView = Callable[[str], Awaitable[bool]]
+
+
+def shared_view(complete_view: CompleteView) -> SharedView:
+    """Returns ``complete_view`` by a namespace's name, for one pass: its objects share one question."""
+    return cache(lambda namespace: asyncio.ensure_future(complete_view(namespace_id(namespace))))
 
 
 async def reconcile_each(objects: Iterable[Obj], reconcile: Callable[[Obj], Awaitable[None]], *, for_what: str) -> None:

@@ -6,9 +6,10 @@ from veil.agent.status import WAITING_FOR_CLAIM
 from veil.manifest.claims import is_terminating
 from veil.manifest.kubernetes.volume_claims import KIND
 from veil.manifest.steering import DISCARDED, ENDS_WITH, origin_of
-from veil.node.records.batch import reconcile_each
+from veil.node.records.batch import CompleteView, SharedView, reconcile_each, shared_view
 from veil.objects.claims.uses import instances_using_each
 from veil.objects.claims.writer import ClaimWriter
+from veil.objects.metadata.owners import row_of
 from veil.rollout.instance import observed_of
 from veil.store.envelopes import envelope_of
 from veil.store.objects import ObjectStore
@@ -24,11 +25,20 @@ _IDLE = ("Pending", "Succeeded", "Failed")
 class ClaimEndings:
     """Ends claims. ``acts`` says whether this node is in charge of a namespace."""
 
-    def __init__(self, store: ObjectStore, projection: Projection, writer: ClaimWriter, *, acts: Callable[[str], bool]) -> None:
+    def __init__(
+        self,
+        store: ObjectStore,
+        projection: Projection,
+        writer: ClaimWriter,
+        *,
+        acts: Callable[[str], bool],
+        complete_view: CompleteView,
+    ) -> None:
         self._store = store
         self._projection = projection
         self._writer = writer
         self._acts = acts
+        self._complete_view = complete_view
 
     async def sync(self) -> None:
         """Reconciles all claims that are being deleted, or that a retention policy has marked."""
@@ -37,9 +47,10 @@ class ClaimEndings:
         ]
         claims = [claim for claim in ending if self._acts(claim["metadata"]["namespace"])]
         users = dict(zip(map(id, claims), instances_using_each(claims, self._store), strict=True))
-        await reconcile_each(claims, lambda claim: self._reconcile(claim, users[id(claim)]), for_what="its end")
+        is_complete = shared_view(self._complete_view)
+        await reconcile_each(claims, lambda claim: self._reconcile(claim, users[id(claim)], is_complete), for_what="its end")
 
-    async def _reconcile(self, claim: Obj, users: list[Obj]) -> None:
+    async def _reconcile(self, claim: Obj, users: list[Obj], is_complete: SharedView) -> None:
         if self._projection.names.lacks_key(namespace_id(claim["metadata"]["namespace"])):
             return  # this node could not tell which workloads use it
         if is_terminating(claim):
@@ -48,7 +59,12 @@ class ClaimEndings:
             return
         namespace, name, origin = claim["metadata"]["namespace"], claim["metadata"]["name"], origin_of(claim, ENDS_WITH)
         assert origin is not None
-        match self._is_given_up(address_at(namespace, name, origin), is_used=bool(users)):
+        owner = address_at(namespace, name, origin)
+        if self._is_given_up(owner, is_used=bool(users)) is not False:
+            row = row_of(claim, self._projection)
+            if not await is_complete(namespace) or row != row_of(claim, self._projection):
+                return
+        match self._is_given_up(owner, is_used=bool(users)):
             case True:
                 if not claim["status"].get(DISCARDED):
                     await self._writer.write({**claim, "status": {**claim["status"], DISCARDED: True}})

@@ -94,7 +94,16 @@ def test_every_condition_of_a_node_has_advice() -> None:
         for reason in re.findall(r'Verdict\(\s*False, "(\w+)"', path.read_text())
     }
     assert verdicts
-    usual = {"HostDiskShown", "NotPrepared", "ByNobody", "NearlySpent", "WeakeningAnnounced", "LimitMissing", "NvmlAway"}
+    usual = {
+        "RemovalsWait",
+        "HostDiskShown",
+        "NotPrepared",
+        "ByNobody",
+        "NearlySpent",
+        "WeakeningAnnounced",
+        "LimitMissing",
+        "NvmlAway",
+    }
     assert verdicts - usual - set(ADVICE_BY_REASON) == set(), "the usual reason's advice is its condition's"
 
 

@@ -12,9 +12,12 @@ from veil.identity import peer_id_text
 from veil.mesh.blobs import BlobStore
 from veil.mesh.meshd.quota import Quota
 from veil.settings.groups import MeshLimits
+from veil.wire.codec import encode
+from veil.wire.objects import Body
 
 DAY_S = 86_400
 WRITER = bytes(32)
+PART = encode(Body(spec={}))
 
 
 class Member:
@@ -23,10 +26,11 @@ class Member:
         self.settings = Mock(directory=directory, mesh=MeshLimits(peer_disk_mib=128, disk_mib=256, disk_free_mib=0))
         self.quota = Quota.within(self.store, self.settings.mesh)
 
-    def receive(self, day, size_mib, peer=WRITER):
+    def receive(self, day, size_mib, peer=WRITER, head=PART):
         digest = bytes([day]) * 32
         self.quota.reserve(peer, digest, size_mib << 20)
         with self.store.path(digest).open("wb") as file:
+            file.write(head)
             file.truncate(size_mib << 20)
         os.utime(self.store.path(digest), (day * DAY_S,) * 2)
         self.quota.settle(peer, digest, kept=True)
@@ -62,3 +66,11 @@ def test_a_removal_by_the_node_gives_the_room_back(tmp_path):
     assert not any(path.is_file() for path in tmp_path.rglob("*"))
     member.receive(2, 1)
     assert finding(member.settings, 2 * DAY_S).level is Level.OK
+
+
+def test_one_busy_day_warns_but_the_keys_of_a_founding_do_not(tmp_path):
+    member = Member(tmp_path)
+    member.receive(1, 32, head=b"keys")
+    assert finding(member.settings, DAY_S).level is Level.OK
+    member.receive(2, 16)
+    assert finding(member.settings, 2 * DAY_S).message.endswith("full in 5 days at the last day's rate")

@@ -99,7 +99,13 @@ class BackupHome:
         random.bytes(len(self.orders))
         ledger = BackupLedger(store, self.apply, is_newest=lambda obj: not self.lags)
         self._tidy = BackupLeftovers(
-            store, clock, acts=lambda name: True, apply=self.apply, delete=self.delete, held=lambda: self.held
+            store,
+            clock,
+            acts=lambda name: True,
+            apply=self.apply,
+            delete=self.delete,
+            held=lambda: self.held,
+            has_read=lambda name: not self.lags,
         ).sync
         standing = BackupContext(acts=lambda name: True, place=place_of(HOME), least_version=lambda: self.least_version)
         self.backups = BackupSupervision(store, clock, standing, orders, ledger, Restores(store, orders, ledger, clock, random))

@@ -44,7 +44,7 @@ async def test_rule_and_copies_of_0_7_0_go_on_for_the_adopted_claim_and_outlive_
     await home.adopt(db := await as_0_7_0_left_it(home, {"data": [place_of(OLD)]}))
     home.store.delete("Workload", "default", "db")
     await home.run(20)
-    await home.skip(LEFT_S)
+    await home.run(LEFT_S + 20)
     assert (home.status("data-db-0")["copies"], home.status("data-db-0")["keep"], home.orders) == (1, 3, [])
     await home.skip(DAY_S)
     (node, order), uid = home.orders[0], UUID(db["metadata"]["uid"]).bytes
@@ -72,12 +72,12 @@ async def delete_and_undelete(home: BackupHome, name: str) -> None:
     home.held = [directory := address_of(home.store.get(KIND, "default", name))]
     home.store.delete(KIND, "default", name)
     await home.run(10)
-    await home.skip(LEFT_S)
+    await home.run(LEFT_S + 20)
     status = {"origin": origin_text(directory.origin), "data": [place_of(OLD)]}
     home.store.put({**home.put(KIND, name, asked_of("1Gi")), "status": status})
     home.held = []
     await home.run(10)
-    await home.skip(LEFT_S)
+    await home.run(LEFT_S + 20)
 
 
 @pytest.mark.parametrize("rule", ["its own", "its own on a replica's claim", "of a later StatefulSet"])

@@ -135,11 +135,16 @@ async def test_the_records_go_some_time_after_their_claim() -> None:
     home = BackupHome()
     await home.claim()
     await home.skip(FIRST_COPY_AFTER_S)
-    await home.skip(LEFT_S)
+    await home.run(LEFT_S + 20)
     home.store.delete(KIND, "default", "files")
     await home.run(20)
-    assert len(home.store.list("ConfigMap")) == 2
-    await home.skip(LEFT_S)
+    await home.skip(DAY_S)
+    assert len(home.store.list("ConfigMap")) == 2, "passes that were left out do not count"
+    home.lags = True
+    await home.run(LEFT_S)
+    assert len(home.store.list("ConfigMap")) == 2, "the store may lack the claim"
+    home.lags = False
+    await home.run(20)
     assert not home.store.list("ConfigMap")
 
 

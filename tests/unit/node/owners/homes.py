@@ -67,7 +67,9 @@ class Homes:
         self.world = home.world
         self.all = [Client(home), *(Client(Home(self.world, node)) for node in self.world.others)]
         self.first, self.second, self.outsider = self.all
-        self.collector = GarbageCollector(home.store, home.node.projection, home.writer, acts=lambda name: True)
+        self.collector = GarbageCollector(
+            home.store, home.node.projection, home.writer, acts=lambda name: True, complete_view=home.complete_view
+        )
 
     async def read(self) -> None:
         for client in self.all:

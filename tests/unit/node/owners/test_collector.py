@@ -112,3 +112,15 @@ async def test_beside_a_channel_an_owner_that_has_not_arrived_is_not_gone(homes:
     await homes.first.delete(made)
     assert is_gone(Owner("ConfigMap", "a", made["metadata"]["uid"], 1), "default", node.projection)
     assert not is_gone(Owner("ConfigMap", "a", str(uuid4()), 2), "default", node.projection)
+
+
+async def test_dependents_end_only_in_a_complete_view_which_they_ask_for_once(homes: Homes) -> None:
+    client = homes.first
+    owner = await client.create(config("owner"))
+    children = [await client.create(config(name), ownerReferences=[reference(owner)]) for name in "ab"]
+    await homes.sync()
+    await client.delete(owner)
+    client.home.complete_view.return_value = False
+    await homes.sync()
+    assert all(map(client.stored, children))
+    client.home.complete_view.assert_awaited_once()

@@ -4,6 +4,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any
+from unittest.mock import AsyncMock
 
 from msgspec.structs import replace
 
@@ -95,7 +96,8 @@ class Home:
         self.places = ClaimPlaces(
             node.store, projection, self.writer, self.holders, acts=lambda of: True, is_down=self.down.__contains__
         )
-        self.endings = ClaimEndings(node.store, projection, self.writer, acts=lambda of: True)
+        self.complete_view = AsyncMock(return_value=True)
+        self.endings = ClaimEndings(node.store, projection, self.writer, acts=lambda of: True, complete_view=self.complete_view)
 
     async def read(self) -> None:
         await self.world.settle()

@@ -353,3 +353,13 @@ async def test_a_claim_shows_what_was_read_while_its_rule_for_copies_was_written
     shown = home.get("data-db-0")
     assert "DataHeld" in [one["type"] for one in shown["status"].get("conditions", ())]
     assert shown["metadata"]["annotations"] == {"veil.dev/backup": "daily"}
+
+
+async def test_a_policy_ends_claims_only_in_a_complete_view(home: Home) -> None:
+    await home.apply(statefulset(persistentVolumeClaimRetentionPolicy={"whenDeleted": "Delete"}))
+    await home.start("db")
+    await home.delete("StatefulSet", "db")
+    for is_complete, claims in ((False, ["data-db-0"]), (True, [])):
+        home.complete_view.return_value = is_complete
+        await home.sync()
+        assert home.claims() == claims

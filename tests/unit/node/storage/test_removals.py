@@ -39,16 +39,16 @@ BY_ABSENCE = {
 OTHERS = {
     "it carries out a caller's deletion": "channel/standby.py channel/writing.py node/channel.py objects/writer.py "
     "objects/claims/writer.py",
-    "it needs the record of a deletion or retirement": "channel/settling.py node/owners/collector.py node/epochs/retired.py "
-    "node/records/claim_endings.py node/epochs/spent_keys.py",
-    "it asks for a complete view before such a deletion": "node/records/endings.py",
+    "it needs the record of a deletion or retirement": "channel/settling.py node/epochs/retired.py node/epochs/spent_keys.py",
+    "it asks for a complete view before such a deletion": "node/records/endings.py node/owners/collector.py "
+    "node/records/claim_endings.py",
     "it needs the ledgers, and the replica's append": "placement/committee/single_runs.py",
     "only the chain has namespaces and epochs, and the node has read it": "access/role_book.py node/renewal/seat.py",
     "it follows the node's bindings": "node/instances/updated_objects.py placement/winner/holdings.py pods/instances/agent.py",
     "a home node makes it again": "objects/demands.py node/place_pools/capability.py",
-    "it writes the view": "chain/events/projector.py store/projection.py store/writer.py",
+    "it writes the view": "chain/events/projector.py store/projection.py store/writer.py channel/ledgers.py channel/reviewing.py",
     "it forgets only in memory": "node/tasks/records.py objects/replication.py placement/committee/member.py "
-    "placement/coordinator/coordinator.py",
+    "placement/coordinator/coordinator.py node/instances/former_holders.py",
 }
 """Why the other modules that read the view and remove something need no such loop."""
 
@@ -70,6 +70,7 @@ async def test_each_loop_waits_for_the_view_that_it_needs(tmp_path):
         whole.node.later_parts.loops = duties.loops()
         whole.node.state.follower.caught_up = True
         assert {loop.name for loop in duties.table if loop.removes} == set(BY_ABSENCE.values())
+        assert [loop.name for loop in duties.table if loop.all_signers] == ["data of deleted claims"]
         for has_ledgers in (False, True):
             with patch.object(ChannelSwitch, "has_ledgers", PropertyMock(return_value=has_ledgers)):
                 for loop in duties.table:
@@ -122,3 +123,13 @@ async def test_a_node_that_had_caught_up_asks_for_the_head_again(head, failure, 
     follower.last_read_failure = lambda: failure
     assert await follower.reach_head() == is_reached
     projection.close()
+
+
+@pytest.mark.looptime
+@pytest.mark.parametrize(("rv", "clock_problem", "is_reached"), [(5, "", True), (4, "", False), (5, "old blocks", False)])
+async def test_an_endpoint_that_lags_confirms_nothing(rv, clock_problem, is_reached):
+    projection = Mock(head=lambda: (5, b""), wait_until=AsyncMock())
+    follower = ChainFollower(Mock(head=AsyncMock(return_value=Mock(rv=rv)), looked_s=0.0), projection, LoopClock())
+    follower.caught_up = True
+    with patch.object(ChainFollower, "clock_problem", clock_problem):
+        assert await follower.reach_head() == is_reached

@@ -85,6 +85,9 @@ def test_a_churn_of_every_kind_leaves_only_what_the_page_allows(tmp_path):
                 await churn(cluster, f"churn-{number}")
             assert len(blobs) > len(named) + 3 * len(ANCHORED_KINDS)
             clock.start_s += UNCLAIMED_S
+            cluster.write()
+            with cluster.parts.state.projection.batch() as writer:
+                writer.finalize("finalized", cluster.parts.state.projection.tip().number)
             await asyncio.sleep(TEN_MINUTES_S + 1)
             grown = sizes(tmp_path) - before
             assert {store: count for store, count in grown.items() if store not in listed_from("Bounded")} == {}
