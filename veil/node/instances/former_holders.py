@@ -7,16 +7,17 @@ the replica again, because the coordinator may have been away. Only :mod:`veil.n
 
 import sys
 from collections.abc import Callable, Collection, Container, Mapping
+from dataclasses import replace
 
+from veil.bounded_dict import BoundedDict
 from veil.kube_rules.selectors import dig
 from veil.manifest.kubernetes.task_pools import is_task
 from veil.node.instances.ended_claims import EndedClaims
-from veil.node.instances.holders import Holders
+from veil.node.instances.holders import Holders, leaf_name
 from veil.node.instances.location import leaf_of
 from veil.node.instances.replicas import instances_of, placed_instances
 from veil.objects import revisions
 from veil.placement.holder import Holder
-from veil.placement.log.leaves import hash_of
 from veil.rollout.instance import desired_and_observed, desired_of
 from veil.rollout.names import instance_name
 from veil.rollout.plan import next_step
@@ -31,6 +32,9 @@ PATIENCE_LEASES = 3
 
 GRACE_MAX_S = 3600
 """The longest grace period that a template can have."""
+
+OUTSIDE_MAX = 16_384
+"""How many claims that it has put outside a node remembers."""
 
 
 class FormerHolders:
@@ -54,6 +58,8 @@ class FormerHolders:
         self._patience_s = PATIENCE_LEASES * lease_s
         self._going_since_s: dict[ReplicaKey, float] = {}
         self._rolled_out_since_s: dict[tuple[ObjectId, int], float] = {}
+        self._outside = BoundedDict[str, None](OUTSIDE_MAX)
+        """The leaves that this node has put outside. If one is wanted again, it is still the first to go."""
         self._before_restart = set(map(leaf_of, placed_instances(store)))
         """The leaves that this node showed at its start, until their nodes have reported."""
 
@@ -65,14 +71,21 @@ class FormerHolders:
         if not self._is_new(holder, status) or not self._is_home(key.object_id):
             return False
         workload = next(iter(self._store.grouped("Workload", object_of).of(key.object_id)), None)
-        return workload is not None and bool(self._going(workload, {key: status}, first_to_go={key}))
+        if workload is None:
+            return False
+        leaf = leaf_name(holder)
+        is_suspect = _may_go(desired_of(workload), key, status, any_number=leaf in self._outside)
+        if is_suspect and self._going(workload, {key: status}, first_to_go={key}):
+            self._outside[leaf] = None
+            return True
+        return False
 
     def _is_new(self, holder: Holder, status: InstanceStatus) -> bool:
         """True if the holder was not listed, or takes the end of its work back."""
         before = self._holders.status_of(holder)
         if before is not None:
             return before.has_ended and not status.has_ended
-        leaf = hash_of(holder.bound.leaf).hex()
+        leaf = leaf_name(holder)
         was_shown = leaf in self._before_restart
         self._before_restart.discard(leaf)
         return not was_shown
@@ -86,11 +99,13 @@ class FormerHolders:
             workload_id = object_of(workload)
             if is_task(workload) or not self._is_home(workload_id):
                 continue
-            statuses = {key: status for key, (_, status) in self._holders.places_of(workload_id).items()}
+            places = self._holders.places_of(workload_id)
+            statuses = {key: status for key, (_, status) in places.items()}
             for key in self._going(workload, statuses, first_to_go=self._going_since_s):
                 going_since_s[key] = self._going_since_s.get(key, now_s)
                 grace_s = self._grace_s(workload, key) if statuses[key].phase == TERMINATING else 0
                 if now_s - going_since_s[key] > self._patience_s + grace_s:
+                    self._outside[leaf_name(places[key][0])] = None
                     self._holders.remove(key)
             generation = desired_of(workload).generation
             if self._ended.rolled_out(workload_id) < generation and self._is_rolled_out(workload):
@@ -108,7 +123,8 @@ class FormerHolders:
     ) -> list[ReplicaKey]:
         """Returns those of the replicas that have to go. They need not have an Instance yet.
 
-        Where the plan has a choice it takes those ``first_to_go``, so that their nodes cannot turn it by reporting good health.
+        Where the plan has a choice it takes those that were outside, and then those ``first_to_go``. So their nodes cannot turn
+        it by reporting good health.
         """
         doubtful = self._doubtful(workload, statuses)
         if not doubtful:
@@ -119,6 +135,10 @@ class FormerHolders:
         for key, name in names.items():
             if key in first_to_go and statuses[key].phase != TERMINATING:
                 by_name[name] = _as_worst(name, key, statuses[key])
+        for instance in instances_of(self._store, object_of(workload)):
+            shown = by_name[instance["metadata"]["name"]]
+            if leaf_of(instance) in self._outside and shown.phase != TERMINATING and not shown.has_ended:
+                by_name[shown.name] = replace(shown, phase="", ready=False, restarts=2 * sys.maxsize)
         removed = set(next_step(desired, by_name.values()).remove)
         placed = {instance.replica for instance in observed if instance.generation == desired.generation and instance.is_placed}
         going = []
@@ -132,14 +152,7 @@ class FormerHolders:
         desired = desired_of(workload)
         held = self._holders.places_of(object_of(workload))
         has_higher = any(key.replica >= desired.replicas and key.generation == desired.generation for key in held)
-        has_choice = has_higher and not desired.goes_by_number
-        is_idle = desired.is_over or (desired.ends and desired.paused)
-        doubtful = []
-        for key, status in statuses.items():
-            may_go = has_choice or key.replica >= desired.replicas or (is_idle and not status.has_ended)
-            if key.generation < desired.generation or (key.generation == desired.generation and may_go):
-                doubtful.append(key)
-        return doubtful
+        return [key for key, status in statuses.items() if _may_go(desired, key, status, any_number=has_higher)]
 
     def _is_rolled_out(self, workload: Obj) -> bool:
         """True if all replicas of the present template serve, and nothing keeps an earlier one."""
@@ -157,6 +170,14 @@ class FormerHolders:
         template = dig(revision, ["spec", "workload", "spec", "template"])
         grace_s = dig(template, ["terminationGracePeriodSeconds"])
         return min(grace_s, GRACE_MAX_S) if isinstance(grace_s, int) and not dig(template, ["taskPool"]) else GRACE_MAX_S
+
+
+def _may_go(desired: Desired, key: ReplicaKey, status: InstanceStatus, *, any_number: bool) -> bool:
+    """True if the plan might remove the replica. With ``any_number``, scaling may have kept a higher number in its place."""
+    if key.generation != desired.generation:
+        return key.generation < desired.generation
+    is_idle = desired.is_over or (desired.ends and desired.paused)
+    return key.replica >= desired.replicas or (any_number and not desired.goes_by_number) or (is_idle and not status.has_ended)
 
 
 def _awaits_successor(desired: Desired, key: ReplicaKey, placed: Collection[int]) -> bool:

@@ -56,7 +56,7 @@ class Holders:
         if is_new:
             self.remove(key)
         self._by_workload.setdefault(key.object_id, {})[key] = holder, status
-        self._by_leaf[_leaf_of(holder)] = holder
+        self._by_leaf[leaf_name(holder)] = holder
         if is_new:
             self._count(holder, 1)
         self._notify(key.object_id)
@@ -68,7 +68,7 @@ class Holders:
         holder, _ = places.pop(key)
         if not places:
             del self._by_workload[key.object_id]
-        del self._by_leaf[_leaf_of(holder)]
+        del self._by_leaf[leaf_name(holder)]
         self._count(holder, -1)
         self._notify(key.object_id)
 
@@ -86,7 +86,7 @@ class Holders:
     def _count(self, holder: Holder, step: int) -> None:
         _add(self._runners, holder.key.namespace_id, holder.peer, step)
         _add(self._workloads_of, holder.peer, holder.key.object_id, step)
-        leaf = _leaf_of(holder)
+        leaf = leaf_name(holder)
         for task, runs in self._tasks.items():
             if any(slot == leaf for slot, _ in runs.values()):
                 self._notify(task)
@@ -153,7 +153,8 @@ def wanted_among(serving: Mapping[ReplicaKey, bool], generation: int, replicas: 
     return present + [key for key in serving if key.generation < generation]
 
 
-def _leaf_of(holder: Holder) -> str:
+def leaf_name(holder: Holder) -> str:
+    """Returns the holder's leaf as an Instance's status names it."""
     return hash_of(holder.bound.leaf).hex()
 
 

@@ -152,6 +152,23 @@ async def test_a_replica_that_scaling_removed_does_not_push_the_kept_one_out(wor
     await go_on(world, {old: RUNNING, kept: RUNNING})
     assert await gifts(world, old) == set()
     assert list(world.node.state.reports.holders.places_of(HELLO)) == [key_of(kept.leaf)]
+    await report(world, kept, UNREADY)
+    world.node.state.reports.former_holders.review()
+    await go_on(world, {old: RUNNING, kept: RUNNING})
+    assert await gifts(world, old) == set(), "nor does one unready report of the kept one"
+
+
+async def test_a_former_holder_that_fills_a_gap_makes_way_for_the_successor(world):
+    first = await held_by_a_liar(world)
+    former = world.true_claim(world.liars[0], HELLO, generation=2, replica=1)
+    await report(world, former)
+    await report(world, first, ENDED)
+    await report(world, former)
+    successor = world.true_claim(world.host, HELLO, generation=2)
+    await report(world, successor)
+    assert key_of(successor.leaf) in world.node.state.reports.holders.places_of(HELLO)
+    await go_on(world, {former: RUNNING, successor: RUNNING})
+    assert await gifts(world, former) == set()
 
 
 async def test_a_replica_serves_on_while_no_coordinator_begins_its_rollout(world):
