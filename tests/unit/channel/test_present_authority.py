@@ -278,3 +278,17 @@ async def test_a_home_node_begins_no_rival_of_a_ledger_that_it_has_refused(tmp_p
             await world.settle()
         await former.channel.sync()
         assert (former.replicas(WEB), former.replicas(API)) == (1, 2)
+
+
+async def test_an_owner_that_creates_its_namespace_again_keeps_the_ledger_that_older_nodes_build_on(tmp_path):
+    async with founded(tmp_path, all_own=False) as founders:
+        founders.cut_off(founders.gamma)
+        await founders.alpha.apply()
+        await founders.go_on()
+        await founders.alpha.delete()
+        await founders.alpha.switch.delete_object(NAMESPACE, SPACE, 1)
+        head = founders.alpha.channel.ledgers.of(HALF).head
+        await founders.alpha.switch.apply_object(NAMESPACE, SPACE, 0, namespace_called("default"))
+        await asyncio.sleep(30)
+        assert not await accepts(founders.beta.node, head)
+        assert founders.beta.channel.ledgers.of(HALF).head.update == head.update
