@@ -10,6 +10,7 @@ from veil.access.table import REQUESTS
 from veil.chain.records import Right
 from veil.mesh.ports import PeerState
 from veil.node.homes.keeper import LISTEN_S
+from veil.node.instances.ended_claims import EndedClaims
 from veil.placement.committee.holders import KnownHolders
 from veil.placement.gate import holders
 from veil.placement.gate.claims import ReplicaClaim
@@ -25,6 +26,12 @@ pytestmark = pytest.mark.looptime
 
 NEW, UPDATING = ENDORSEMENTS.since, TASK_POOLS.since
 with_and_without_channel = pytest.mark.parametrize("has_channel", [False, pytest.param(True, marks=pytest.mark.long)])
+
+
+@pytest.fixture(autouse=True)
+def gate_alone(monkeypatch):
+    """The liars report a stop before each claim. That would end their claims, and so hide a fault of the gate."""
+    monkeypatch.setattr(EndedClaims, "note_stop", lambda record, leaf: None)
 
 
 async def begin(world, least_version, *, has_channel=False, is_held=True):
