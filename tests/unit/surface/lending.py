@@ -27,5 +27,6 @@ async def reports(directory: Path) -> list[Obj]:
         for runtime, terms in TERMS.items():
             guests.lending.change(terms)
             settings = Mock(runtime=runtime, owners=(), containerd_socket=directory / "socket", containerd_namespace="veil")
+            settings.configure_mock(runtimes=(), runtime_least="")
             answers.append(await LendingDesk(settings, viewpoint, guests, reclaiming, lambda: True).show())
     return answers

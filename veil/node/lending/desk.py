@@ -11,6 +11,7 @@ from veil.lending.notices import WORDS
 from veil.lending.shares import LendableMachine, amounts_of, check_room
 from veil.lending.terms import Terms
 from veil.node.guests import Guests
+from veil.node.lending.exposure import exposures
 from veil.node.lending.machine import check_disk, check_runtime, lendable_machine
 from veil.node.lending.reclaiming import Reclaiming
 from veil.node.parts.viewpoint import Viewpoint
@@ -64,9 +65,11 @@ class LendingDesk:
         return self._report(machine, disk_warning, *await self._view_warnings())
 
     async def _view_warnings(self) -> list[str]:
-        if self._settings.runtime != "containerd":
-            return []
-        return await asyncio.to_thread(view_warnings, self._settings.containerd_socket, self._settings.containerd_namespace)
+        settings = self._settings
+        warnings = ["; ".join(exposure) for exposure in exposures(settings).values() if exposure]
+        if settings.runtime == "containerd":
+            warnings += await asyncio.to_thread(view_warnings, settings.containerd_socket, settings.containerd_namespace)
+        return warnings
 
     def _other_organisations(self) -> dict[str, str]:
         """Returns the ids of the other organisations that run nodes, by name."""

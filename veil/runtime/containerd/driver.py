@@ -42,6 +42,7 @@ from veil.runtime.containerd.isolation.apparmor import load_profile, with_todays
 from veil.runtime.containerd.isolation.groups import ContainerGroups
 from veil.runtime.containerd.isolation.limits import files_limit, limit_cpu
 from veil.runtime.containerd.isolation.user_namespace import (
+    check_outside,
     clear,
     root_outside,
     stage_mounts,
@@ -585,11 +586,15 @@ class ContainerdRuntime:
 
     async def _create_task_cleanly(self, record: Any, mounts: Any, logs: tuple[Path, Path]) -> None:
         stored = json.loads(record.spec.value)
+        if self._user_namespaces and needs_covers(stored) and not root_outside(stored):
+            await asyncio.to_thread(check_outside, await self._shared.joined_specs(record))
         spec = await asyncio.to_thread(with_networks_ids, stored)
         if spec != stored:
             record.spec.CopyFrom(spec_any(spec))
             await self._update_record("spec", id=record.id, spec=record.spec)
-        trap = self._views.trap_command(record.id, spec) if self._views is not None and self._runs(record).is_runc else []
+        trap = []
+        if self._views is not None and needs_covers(spec) and self._runs(record).is_runc:
+            trap = await asyncio.to_thread(self._views.trap_command, record.id)
         launcher = await asyncio.to_thread(self._launches.prepare, record.id, spec, record.runtime.name, trap)
         files = self._consoles.files(record.id, logs, stdin=bool(record.labels.get(STDIN)), tty=spec["process"]["terminal"])
         root = await asyncio.to_thread(self._prepare_files, record, spec, mounts, logs)

@@ -47,6 +47,14 @@ class SharedNamespaces:
         network = str(self._link(spec.id) / "net") if spec.network == "none" else spec.network
         return replace(spec, network=network), bool(root_outside(json.loads(joined.spec.value)))
 
+    async def joined_specs(self, record: Any) -> list[dict[str, Any]]:
+        """Returns the record's specification, that of the container whose processes it joins, and so on. Raises NotFound."""
+        specs = {record.id: json.loads(record.spec.value)}
+        while (joined := record.labels.get(PROCESSES_OF, "")) and joined not in specs:
+            record = (await self._connection.call("containers", "Get", id=joined)).container
+            specs[joined] = json.loads(record.spec.value)
+        return list(specs.values())
+
     def add_to(self, runtime: Mapping[str, Any], spec: ContainerSpec) -> dict[str, Any]:
         """Returns the specification ``runtime`` with what the container shares."""
         paths: dict[str, Path] = {}

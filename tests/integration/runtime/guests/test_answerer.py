@@ -116,7 +116,7 @@ async def test_no_call_is_trapped_for_the_owner_or_where_no_caller_can_be_held(l
     await lender.runtime.close()
     with patch.object(answers, "KERNEL_HOLDING", (99, 0)):
         await lender.connect(user_namespaces=False)
-    await lender.start("guest", mounts=mounts)
+        await lender.start("guest", mounts=mounts)
     for id in ("owners", "guest"):
         assert await count_calls(lender.runtime, id, 100_000) == UNTRAPPED
 
@@ -128,11 +128,21 @@ async def test_a_guest_inherits_no_ignored_signal_and_no_file_from_the_trap(lend
     assert await lender.shell("guest", script) == await lender.shell("owners", script)
 
 
-@pytest.mark.parametrize("guest", [True, False])
-async def test_the_kernel_answers_a_container_of_0_9_until_it_restarts(lender: Lender, tmp_path: Path, guest: bool) -> None:
-    """The released answerer runs, and hangs in the container's first call."""
-    command = ["git", "show", "4e439584:veil/runtime/containerd/isolation/answerer.py"]
-    released = subprocess.check_output(command, cwd=Path(__file__).parent, text=True)
+async def test_a_failed_trial_is_repeated_and_its_guests_are_reported(lender: Lender) -> None:
+    await lender.runtime.close()
+    with patch.object(answers, "_trap_program", lambda: ["false"]):
+        await lender.connect(user_namespaces=False)
+        await lender.start("guest", memory_bytes=MEMORY_BYTES)
+    assert "while the trap failed; drain the node once (1 left)" in view_warnings(lender.private.socket, "lender")[0]
+    await lender.runtime.stop("guest", grace_s=0)
+    await lender.runtime.start("guest")
+    assert await lender.memory_bytes("guest") == MEMORY_BYTES
+    assert view_warnings(lender.private.socket, "lender") == []
+
+
+@contextmanager
+def released_listeners(lender: Lender) -> Iterator[None]:
+    """Containers that are made in this block get their listeners from runc, as in 0.9.0."""
     views = lender.runtime._views
     add_to = views.add_to
 
@@ -146,10 +156,33 @@ async def test_the_kernel_answers_a_container_of_0_9_until_it_restarts(lender: L
         }
         return runtime
 
+    with patch.multiple(views, add_to=add_as_released, trap_command=lambda id: []):
+        yield
+
+
+async def test_the_execs_of_a_container_of_0_9_share_one_budget(lender: Lender, tmp_path: Path) -> None:
+    with (
+        installing(with_line(SOURCE, "UNHELD_BURST_S = CPU_BURST_S", before="CALLS_MAX = "), tmp_path),
+        released_listeners(lender),
+    ):
+        await lender.start("old", mounts=[build_caller(tmp_path)])
+    process = (await eventually(lambda: processes(lender)))[ANSWERER]
+    began_s, before_s = time.monotonic(), sum(process.cpu_times()[:2])
+    for _ in range(4):
+        await lender.shell("old", "/caller 1000000 0 >/dev/null 2>&1 &")
+    await eventually(lambda: sum(process.cpu_times()[:2]) - before_s > 4 * CPU_BURST_S)
+    assert time.monotonic() - began_s > CPU_BURST_S / CPU_PART
+
+
+@pytest.mark.parametrize("guest", [True, False])
+async def test_the_kernel_answers_a_container_of_0_9_until_it_restarts(lender: Lender, tmp_path: Path, guest: bool) -> None:
+    """The released answerer runs, and hangs in the container's first call."""
+    command = ["git", "show", "4e439584:veil/runtime/containerd/isolation/answerer.py"]
+    released = subprocess.check_output(command, cwd=Path(__file__).parent, text=True)
     hangs = f"        Path('{tmp_path}/hangs').touch(); time.sleep(600)"
     with (
         installing(with_line(released, hangs, before="        result = error = 0"), tmp_path),
-        patch.multiple(views, add_to=add_as_released, _is_answered=False),
+        released_listeners(lender),
         patch.object(launches, "_LAUNCHER", launches._LAUNCHER.replace("+trap", "+unknown")),
     ):
         await lender.start("old", ASKS, guest=guest, mounts=[build_caller(tmp_path)], memory_bytes=MEMORY_BYTES, cpu_milli=900)

@@ -149,3 +149,42 @@ async def test_a_released_pod_keeps_its_owners(runtime: ContainerdRuntime, guest
         await runtime.start(guest.id)
         await check("/data/a /own")
     await words(runtime, f"chown {HIGH} /own")
+
+
+@pytest.mark.parametrize("has_network", [True, False])
+async def test_a_guest_that_left_by_a_high_id_is_neither_joined_nor_restarted(
+    runtime: ContainerdRuntime, guest: ContainerSpec, has_network: bool
+) -> None:
+    guest = replace(guest, network=guest.network if has_network else "none", shares_in=guest.stdout.parent / "shared")
+    try:
+        with patch.object(runtime, "_user_namespaces", False):
+            assert await start_anew(runtime, replace(guest, user=f"{HIGH}:0")) == HIGH
+            assert await start_anew(runtime, replace(guest, id="joined", processes_of="ids")) == 0
+        for id in ("joined", "ids"):
+            with pytest.raises(ContainerFailed, match="the machine's own users"):
+                await start_anew(runtime, replace(guest, id="debug", processes_of=id))
+            await runtime.stop(id, grace_s=0)
+            with pytest.raises(ContainerFailed, match="the machine's own users"):
+                await runtime.start(id)
+    finally:
+        await runtime.delete("debug")
+        await runtime.delete("joined")
+
+
+@pytest.mark.parametrize("reason", ["network", "ipc", "volume", "machine", "owner"])
+async def test_a_container_that_may_be_outside_is_restarted_and_joined(
+    runtime: ContainerdRuntime, guest: ContainerSpec, reason: str
+) -> None:
+    if reason == "volume":
+        mount(guest.mounts[0].source, "ramfs", "mode=0777")
+    spec = replace(
+        guest, network="host" if reason == "network" else guest.network, host_ipc=reason == "ipc", guest=reason != "owner"
+    )
+    with patch.object(runtime, "_user_namespaces", False):
+        await start_anew(runtime, replace(spec, user="1000:0" if reason == "machine" else f"{HIGH}:0"))
+    await runtime.stop(spec.id, grace_s=0)
+    await runtime.start(spec.id)
+    try:
+        assert await start_anew(runtime, replace(spec, id="debug", processes_of=spec.id, mounts=())) == 0
+    finally:
+        await runtime.delete("debug")

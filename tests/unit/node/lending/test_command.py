@@ -12,7 +12,7 @@ from tests.doubles.roles import a_binding, asking
 from tests.unit.access.whole_node import OWNER, whole_node
 from tests.unit.node.world import FIGURES, HELLO, OPERATOR
 from veil.agent.machine.use import Used
-from veil.cli.diagnosis import lending_checks
+from veil.cli.diagnosis import doctor, lending_checks, view_checks
 from veil.cli.main import run
 from veil.client.blocking import BlockingClient, unix_config
 from veil.client.requests import LENDING_PATH
@@ -20,6 +20,7 @@ from veil.lending.guest_book import GuestBook
 from veil.lending.stored import read_terms
 from veil.lending.terms import WHATEVER_IS_FREE
 from veil.node.lending.capability import LendingCapability
+from veil.node.lending.machine import lendable_machine
 from veil.node.roles.capability import RolesCapability
 from veil.placement.rules.eligibility import find_workload
 from veil.store.rows import OrganisationRow
@@ -41,9 +42,9 @@ class Operated:
     async def veil(self, line, code=0):
         self._capsys.readouterr()
         ended = await asyncio.to_thread(run, [*line.split(), "--dir", str(self.directory)])
-        text = "".join(self._capsys.readouterr())
-        assert ended == code, text
-        return text
+        out, err = self._capsys.readouterr()
+        assert ended == code, out + err
+        return out if "-o json" in line else out + err
 
     async def notices(self, options=""):
         report = json.loads(await self.veil(f"lend {options} -o json"))
@@ -94,6 +95,30 @@ async def test_a_machine_that_cannot_answer_guests_says_what_they_read(here, mon
         assert "memory and load by sysinfo(2): Linux is older than 5.19; install a newer kernel" in await here.veil(line)
 
 
+@pytest.mark.parametrize(
+    ("runtime", "program", "words"),
+    [
+        ("docker", "", "runtime docker, guests read"),
+        ("containerd", "/bin/crun", "only under runc"),
+        ("containerd", "/bin/runsc", "gVisor can"),
+    ],
+)
+async def test_lend_and_doctor_warn_once_of_another_program_than_runc(here, monkeypatch, runtime, program, words):
+    desk = next(part for part in here.node.capabilities if isinstance(part, LendingCapability))._desk
+    machine = lendable_machine(desk._settings)
+    monkeypatch.setattr("veil.node.lending.desk.lendable_machine", lambda _: machine)
+    desk._settings = replace(
+        desk._settings, runtime=runtime, runtimes=(("other", program),), containerd_socket=here.directory / "socket"
+    )
+    assert (await here.veil("lend")).count(words) == 1
+    monkeypatch.setattr("veil.cli.diagnosis.local_checks.findings", lambda *_: view_checks.findings(desk._settings))
+    for checks in ("container_checks", "timelock_checks"):
+        monkeypatch.setattr(f"veil.cli.diagnosis.{checks}.findings", lambda _: ())
+    results = await asyncio.to_thread(list, doctor._findings(None, here.directory))
+    assert "lending" in [result.check for result in results]
+    assert sum(words in result.message for result in results) == 1
+
+
 async def test_memory_in_use_counts_against_a_smaller_share(here):
     assert await here.notices("memory=64Mi") == []
     here.node.work.hosting.meter.used = AsyncMock(return_value=[Used(here.binding.key, "main", 0, 65 << 20, 0)])
@@ -140,7 +165,7 @@ async def test_only_the_nodes_operators_see_and_change_the_terms(here):
 
 async def test_the_doctor_names_the_command_that_hides_the_load(here):
     with BlockingClient(unix_config(here.directory / "api.sock")) as client:
-        (before,) = await asyncio.to_thread(list, lending_checks.findings(client))
+        before, _ = await asyncio.to_thread(list, lending_checks.findings(client))
         await here.veil(before.todo.split("`")[1].removeprefix("veil"))
-        (after,) = await asyncio.to_thread(list, lending_checks.findings(client))
+        after, _ = await asyncio.to_thread(list, lending_checks.findings(client))
     assert (before.level, "your own load" in before.message, after.level) == ("warn", True, "ok")

@@ -32,6 +32,7 @@ import zlib
 from contextlib import suppress
 from pathlib import Path
 from queue import SimpleQueue
+from weakref import WeakValueDictionary
 
 PROGRAM, PYTHON, CGROUPS, CONTAINERS, UPTIME = "answerer.py", "python", "cgroup-files", "containers", "uptime"
 """These name the files and folders in ``home``."""
@@ -52,6 +53,9 @@ In a container that 0.9.0 started, each exec has its own. Beyond this number the
 
 CPU_PART, CPU_BURST_S = 0.05, 0.1
 """Each of a guest's two threads takes this part of a processor, after a burst. The guest's further calls wait."""
+
+UNHELD_BURST_S = 2.0
+"""All threads for a container that 0.9.0 started share one part, after this burst: a signal fails a call that waits."""
 
 CALLS_MAX = 256
 """How many callers of one guest are held at once. A signal can interrupt the further ones while they wait."""
@@ -185,6 +189,28 @@ class Keeper:
         self._server = server
 
 
+class CpuBudget:
+    """Keeps the threads that share it within ``CPU_PART`` together, after ``burst_s`` of a processor's time."""
+
+    def __init__(self, burst_s: float) -> None:
+        self._credit_s = burst_s / CPU_PART
+        self._paid_until_s = time.monotonic() - self._credit_s
+        self._lock = threading.Lock()
+        self._counted = threading.local()
+
+    def pause(self) -> None:
+        """Counts what this thread has used, and waits until the budget covers it."""
+        cpu_s = time.thread_time()
+        used_s = cpu_s - getattr(self._counted, "cpu_s", 0.0)
+        self._counted.cpu_s = cpu_s
+        with self._lock:
+            now_s = time.monotonic()
+            self._paid_until_s = max(self._paid_until_s + used_s / CPU_PART, now_s - self._credit_s)
+            wait_s = self._paid_until_s - now_s
+        if wait_s > 0:
+            time.sleep(wait_s)
+
+
 class Answerer:
     """Answers each container in threads of its own, because a container can block a write into its memory for ever."""
 
@@ -194,6 +220,7 @@ class Answerer:
         self._listeners = HeldListeners()
         self._keepers: list[socket.socket] = []
         self._calls: dict[tuple[str, int], Calls] = {}
+        self._unheld_budgets: WeakValueDictionary[str, CpuBudget] = WeakValueDictionary()
 
     def run(self) -> None:
         """Returns when the program's copy is gone, or has changed while a keeper holds all listeners."""
@@ -243,8 +270,12 @@ class Answerer:
                     self._keepers.remove(keeper)
                     keeper.close()
             kind = HeldCalls if since_ns < 0 else Calls
+            if kind is HeldCalls:
+                budget = CpuBudget(CPU_BURST_S)
+            else:
+                budget = self._unheld_budgets.setdefault(container, CpuBudget(UNHELD_BURST_S))
             try:
-                calls = kind(self._home / CONTAINERS / container, since_ns, os.dup(files[0]))
+                calls = kind(self._home / CONTAINERS / container, since_ns, os.dup(files[0]), budget)
             except OSError as error:
                 raise RuntimeError("a successor has to serve this listener") from error
             calls.start()
@@ -271,10 +302,11 @@ class Calls(threading.Thread):
     answerer finds it. The kernel refuses a second answer, so a slot may keep a call that has one.
     """
 
-    def __init__(self, directory: Path, since_ns: int, listener: int) -> None:
+    def __init__(self, directory: Path, since_ns: int, listener: int, budget: CpuBudget) -> None:
         super().__init__(daemon=True)
         self._directory = directory
         self._listener = listener
+        self._budget = budget
         self._file = directory / f"{CALLS}{since_ns:+}"
         self._slots = _map_slots(self._file)
         self._is_wanted = True
@@ -297,11 +329,11 @@ class Calls(threading.Thread):
         _libc.tgkill(os.getpid(), self.native_id, signal.SIGUSR1)
 
     def _serve(self) -> None:
-        """It never pauses, because a signal would fail the call that waits."""
         slot = self._slots[0]
         while self._is_wanted:
             if self._receive_into(slot):
                 self._answer(*_REQUEST.unpack(slot))
+            self._budget.pause()
 
     def _receive_into(self, slot: memoryview) -> bool:
         """Waits for a call. True if ``slot`` then has one."""
@@ -333,19 +365,18 @@ class HeldCalls(Calls):
             free.put(slot)
         writer = threading.Thread(target=self._answer_all, args=(received, free), daemon=True)
         writer.start()
-        budget = CpuBudget()
         while self._is_wanted:
             slot = free.get()
             if self._receive_into(slot):
                 received.put(slot)
             else:
                 free.put(slot)
-                budget.pause()  # the writer's pauses do not slow a flood of interrupted calls
+                self._budget.pause()  # the writer's pauses do not slow a flood of interrupted calls
         received.put(None)
         writer.join()
 
     def _answer_all(self, received: SimpleQueue[memoryview | None], free: SimpleQueue[memoryview]) -> None:
-        budget = CpuBudget()
+        budget = CpuBudget(CPU_BURST_S)
         while (slot := received.get()) is not None:
             budget.pause()
             self._answer(*_REQUEST.unpack(slot))
@@ -373,21 +404,6 @@ class HeldCalls(Calls):
                 raise OSError(errno.EFAULT, "the caller or its buffer is gone")
         finally:
             os.close(memory)
-
-
-class CpuBudget:
-    """Keeps one thread within ``CPU_PART``."""
-
-    def __init__(self) -> None:
-        self._paid_until_s = self._cpu_s = 0.0
-
-    def pause(self) -> None:
-        """Waits until this thread has used no more than its part of a processor."""
-        now_s, cpu_s = time.monotonic(), time.thread_time()
-        self._paid_until_s = max(self._paid_until_s + (cpu_s - self._cpu_s) / CPU_PART, now_s - CPU_BURST_S / CPU_PART)
-        self._cpu_s = cpu_s
-        if self._paid_until_s > now_s:
-            time.sleep(self._paid_until_s - now_s)
 
 
 def _map_slots(path: Path) -> list[memoryview]:

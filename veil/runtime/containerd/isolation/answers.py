@@ -44,7 +44,7 @@ def why_unanswered() -> str:
     except subprocess.CalledProcessError as error:  # a process can have only one listener
         return f"{error.stderr.strip()}; run the node outside of any sandbox that traps system calls"
     except (OSError, subprocess.TimeoutExpired) as error:
-        return f"the trial of the trap did not run: {error}; restart the node"
+        return f"the trial of the trap did not run: {error}; check that the machine has memory and processes to spare"
     return ""
 
 

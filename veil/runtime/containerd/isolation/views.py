@@ -40,6 +40,9 @@ PERIOD_S = 5.0
 _COVERED, _WITH_GPUS = "veil.dev/covered", "gpus"
 """A guest's specification has this annotation, with this value if it was given devices."""
 
+_UNTRAPPED = "untrapped"
+"""A guest has this file if the trial of the trap failed at its last start."""
+
 
 class Views:
     """Keeps the views of the containers in one namespace of the containerd at ``socket``. Its synchronous methods block."""
@@ -102,9 +105,19 @@ class Views:
         mounts += [self._mount(spec.id, place) for place in places]
         return {**runtime, "mounts": mounts, "linux": linux, "annotations": annotations}
 
-    def trap_command(self, id: str, spec: Mapping[str, Any]) -> list[str]:
-        """Returns the command that traps a guest's sysinfo(2) and starts its shim; empty if no call is to be trapped."""
-        return self._answers.trap_command(id) if self._is_answered and needs_covers(spec) else []
+    def trap_command(self, id: str) -> list[str]:
+        """Returns the command that traps a guest's sysinfo(2) and starts its shim. Raises OSError, ContainerFailed.
+
+        A trial that has failed is repeated. If it fails again, the command is empty and the guest is marked.
+        """
+        mark = self._containers / id / _UNTRAPPED
+        if self._is_answered or not why_unanswered():
+            self._is_answered = True
+            mark.unlink(missing_ok=True)
+            return self._answers.trap_command(id)
+        self._prepare()
+        write(mark, b"")
+        return []
 
     def _mount(self, id: str, place: str) -> dict[str, Any]:
         source = self._containers / id / os.path.basename(place)
@@ -200,6 +213,8 @@ def view_warnings(socket: Path, namespace: str) -> list[str]:
     warnings = []
     if reason := why_unanswered():
         warnings.append(f"{GUESTS_READ}: {reason}")
+    elif untrapped := list(_home_of(socket, namespace).glob(f"{CONTAINERS}/*/{_UNTRAPPED}")):
+        warnings.append(f"{GUESTS_READ} if they started while the trap failed; drain the node once ({len(untrapped)} left)")
     old = {file.parent for file in _home_of(socket, namespace).glob(f"{CONTAINERS}/*/{CALLS}+*")}
     if old:
         warnings.append(f"{GUESTS_READ} if 0.9.0 started them; restart the containers that it started ({len(old)} left)")
