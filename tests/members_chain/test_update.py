@@ -75,6 +75,8 @@ async def test_both_releases_validate_and_remove_alike(tmp_path: Path, veil_chai
 async def test_cometbft_loses_the_peer_key_with_the_vote(tmp_path: Path) -> None:
     async def restart(machine: MemberMachine) -> None:
         await machine.stop()
+        if machine is alpha:  # as after a restore, it needs the blocks of machines of 0.9.0
+            shutil.rmtree(machine.files.root / "data")
         machine.source = None
         machine.log.unlink()
         machine.start()

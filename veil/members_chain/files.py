@@ -11,6 +11,7 @@ from veil.durable import replace_file
 from veil.errors import ConfigInvalid
 from veil.identity import Identity
 from veil.members_chain.rules.genesis import Genesis
+from veil.members_chain.rules.key_choice import KeyChoice
 from veil.mesh.loopback import listen_host
 from veil.mesh.own_address import own_address
 
@@ -45,7 +46,9 @@ class ChainFiles:
         self.peers = self.root / "peers.json"
         self.validator_key = self.root / "validator.key"
         self.own_keys = self.root / "own-keys"
-        """On a chain that an earlier release began, this file exists once CometBFT does without the peer key."""
+        """On a chain that an earlier release began, this file exists once the machine has read the vote for own keys."""
+        self.key_undecided = self.root / "data" / "key-undecided"
+        """This file lets a machine that restarts while it catches up still keep the peer key back."""
         self.restored = self.root / "restored"
         """This file exists from a restore until the machine has caught up with the others.
 
@@ -96,6 +99,19 @@ class ChainFiles:
 
     def write_peers(self, peers: dict[str, str]) -> None:
         replace_file(self.peers, msgspec.json.format(msgspec.json.encode(peers)))
+
+    def read_key_choice(self) -> KeyChoice:
+        if self.own_keys.exists():
+            return KeyChoice.OWN_KEY
+        return KeyChoice.UNDECIDED if self.key_undecided.exists() else KeyChoice.PEER_KEY
+
+    def write_key_choice(self, choice: KeyChoice) -> None:
+        if choice is KeyChoice.OWN_KEY:
+            replace_file(self.own_keys, b"")
+        if choice is KeyChoice.UNDECIDED:
+            replace_file(self.key_undecided, b"")
+        else:
+            self.key_undecided.unlink(missing_ok=True)
 
     def validator(self) -> Identity:
         """Returns this machine's validator key, which it makes if there is none."""

@@ -11,6 +11,7 @@ import re
 import secrets
 from collections.abc import Callable, Set
 from contextlib import suppress
+from typing import NamedTuple
 
 import msgspec
 
@@ -23,13 +24,23 @@ from veil.members_chain.programs.comet_setup import HOST_AND_PORT, comet_id
 from veil.members_chain.rules.introductions import (
     ANYBODY,
     INTRODUCTION_BYTES,
+    TAG,
     KeyIntroduction,
     connection_key,
     read_introduction,
     write_introduction,
 )
+from veil.members_chain.rules.key_choice import KeyChoice
 
 CONNECTIONS_WANTED = 32
+
+
+class _Meeting(NamedTuple):
+    """Holds the id of a machine's CometBFT, and what the machine reports."""
+
+    id: str
+    addresses: dict[str, str]
+    choice: KeyChoice | None
 
 
 class ChainPeers:
@@ -43,30 +54,32 @@ class ChainPeers:
         self._name = comet_id(node.peer_id)
         self._chain_id = chain_id
         self._machines: dict[str, str] = {}
-        self.has_own_key = True
-        """False while this machine's CometBFT has the peer key, for members of release 0.9.0."""
+        self.choice = KeyChoice.OWN_KEY
 
     def machine_of(self, id: str) -> str:
         """Returns the machine whose CometBFT has this id."""
         return self._machines.get(id, id)
 
     def answer(self, request: bytes, admits: Callable[[str], bool]) -> bytes:
-        """Returns this machine's introduction. For a machine that it ``admits``, other members' addresses follow, as JSON."""
+        """Returns this machine's introduction. For a machine that it ``admits``, other members' addresses follow, as JSON.
+
+        An undecided machine sends null in their place, so that its key is not taken for a sign of the vote.
+        """
         try:
             introduction = read_introduction(request, self._chain_id, self._name)
         except SignatureInvalid:
-            return b""
+            return TAG  # an empty answer would look like release 0.9.0
         addresses = {}
         if admits(comet_id(introduction.peer)):
             self._note(introduction)
             addresses = _sample(self._files.read_peers(), CONNECTIONS_WANTED)
-        return self._introduction(ANYBODY) + msgspec.json.encode(addresses)
+        return self._introduction(ANYBODY) + msgspec.json.encode(None if self.choice is KeyChoice.UNDECIDED else addresses)
 
-    async def others_have_own_keys(self) -> bool:
-        """True if a known member says that its CometBFT has a key of its own."""
+    async def others_choices(self) -> list[KeyChoice]:
+        """Returns the claims of the known members that this machine reaches."""
         known = _sample(self._files.read_peers(), CONNECTIONS_WANTED)
         answers = await asyncio.gather(*(self._meet(machine, address) for machine, address in known.items()))
-        return any(id not in known for id, _ in answers)
+        return [answer.choice for answer in answers if answer.choice]
 
     async def connect(self, members: Set[str], *, is_current: bool) -> set[str]:
         """Dials missing members. If their list ``is_current``, it forgets other machines, and returns the connected ones."""
@@ -88,30 +101,38 @@ class ChainPeers:
 
     async def _dial_reported(self, neighbour: str, known: dict[str, str], wanted: Set[str], room: int) -> None:
         """Dials members at the addresses that a neighbour has. CometBFT's own exchange of addresses introduces no keys."""
-        _, reported = await self._meet(neighbour, known[neighbour])
+        meeting = await self._meet(neighbour, known[neighbour])
         news = {}
-        for machine, address in reported.items():
+        for machine, address in meeting.addresses.items():
             if machine in wanted and address != known.get(machine) and re.fullmatch(HOST_AND_PORT, address):
                 news[machine] = address
         await asyncio.gather(*(self._dial(machine, address) for machine, address in _sample(news, room).items()))
 
     async def _dial(self, machine: str, address: str) -> None:
-        id, _ = await self._meet(machine, address)
+        id = (await self._meet(machine, address)).id
         with suppress(ChainUnavailable):  # a member's name may be bad, or take longer to resolve than CometBFT waits
             await self._comet.call("dial_peers", peers=[f"{id}@{address}"], persistent=False, unconditional=False, private=False)
 
-    async def _meet(self, machine: str, address: str) -> tuple[str, dict[str, str]]:
-        """Returns the id of the machine's CometBFT, and the addresses that it reports. Without an answer, that id is its name."""
+    async def _meet(self, machine: str, address: str) -> _Meeting:
+        """Exchanges introductions. Without a valid answer, the id is that of the machine's noted key, or else its name."""
         answer = await port.ask(address, self._introduction(machine))
+        if answer == b"":
+            return _Meeting(machine, {}, KeyChoice.OLD_RELEASE)
+        answer = answer or b""
         with suppress(SignatureInvalid, msgspec.DecodeError, UnicodeDecodeError):
             introduction = read_introduction(answer[:INTRODUCTION_BYTES], self._chain_id, ANYBODY)
             if comet_id(introduction.peer) == machine:
                 self._note(introduction)
-                return comet_id(introduction.key), msgspec.json.decode(answer[INTRODUCTION_BYTES:], type=dict[str, str])
-        return machine, {}
+                addresses = msgspec.json.decode(answer[INTRODUCTION_BYTES:], type=dict[str, str] | None)
+                if addresses is None:
+                    return _Meeting(comet_id(introduction.key), {}, KeyChoice.UNDECIDED)
+                choice = KeyChoice.PEER_KEY if introduction.key == introduction.peer else KeyChoice.OWN_KEY
+                return _Meeting(comet_id(introduction.key), addresses, choice)
+        noted = (id for id, owner in self._machines.items() if owner == machine)
+        return _Meeting(next(noted, machine), {}, None)
 
     def _introduction(self, receiver: str) -> bytes:
-        return write_introduction(self._node, self._own_key if self.has_own_key else self._node, self._chain_id, receiver)
+        return write_introduction(self._node, self._own_key if self.choice.is_own else self._node, self._chain_id, receiver)
 
     def _note(self, introduction: KeyIntroduction) -> None:
         """Keeps one key for each machine, and never replaces it: a connection with the first would look like a stranger's."""

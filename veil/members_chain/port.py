@@ -6,12 +6,15 @@ only copies CometBFT's encrypted bytes, until either end closes the connection.
 
 import asyncio
 import socket
+import time
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, closing, suppress
 
 from veil.concurrency.task_set import cancel_and_wait
 from veil.members_chain.files import ChainAddress
 from veil.members_chain.rules.introductions import INTRODUCTION_BYTES, TAG
+from veil.mesh.admission import ADDRESSES_MAX, Rate, network_of
+from veil.mesh.budget import Buckets
 from veil.mesh.loopback import listen_host
 
 GREETING_BYTES = 35
@@ -20,6 +23,17 @@ GREETING_BYTES = 35
 CALLERS_MAX = 400
 """How many connections the port holds: twice as many as CometBFT accepts."""
 
+CALLERS_PER_ADDRESS_MAX = 100
+ADDRESS_RATE = Rate(256, 64.0)
+"""Limits one address's new connections. Some 30 members can share it: each holds up to three, and opens about one a second."""
+
+WRITE_DEADLINE_S = 60.0
+"""How long one end may leave the other's bytes unread."""
+
+RESOLVE_DEADLINE_S = 20.0
+"""Each dead resolver costs 5 s."""
+
+HOST_ADDRESSES_MAX = 4
 INTRODUCTION_DEADLINE_S = 3.0
 ANSWER_MAX_BYTES = 1 << 16
 _CHUNK_BYTES = 1 << 16
@@ -28,15 +42,20 @@ _CHUNK_BYTES = 1 << 16
 @asynccontextmanager
 async def listening(address: ChainAddress, answer: Callable[[bytes], bytes]) -> AsyncIterator[int]:
     """Listens while the ``with`` body runs, and yields the port on loopback for CometBFT. Raises OSError."""
-    callers: set[asyncio.Task[None]] = set()
+    callers: dict[asyncio.Task[None], str] = {}
+    rates: Buckets[str] = Buckets(*ADDRESS_RATE, ADDRESSES_MAX, time.monotonic)
+
+    def has_room(network: str) -> bool:
+        return len(callers) < CALLERS_MAX and list(callers.values()).count(network) < CALLERS_PER_ADDRESS_MAX
 
     def accept(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        if len(callers) >= CALLERS_MAX:
+        network = network_of(writer.get_extra_info("peername")[0])
+        if not has_room(network) or not rates.take(network):
             writer.close()
             return
         task = asyncio.create_task(_serve(reader, writer, comet_address, answer))
-        callers.add(task)
-        task.add_done_callback(callers.discard)
+        callers[task] = network
+        task.add_done_callback(callers.pop)
         task.add_done_callback(lambda _: writer.close())
 
     with socket.socket() as reserved:
@@ -51,20 +70,31 @@ async def listening(address: ChainAddress, answer: Callable[[bytes], bytes]) -> 
             await cancel_and_wait(*callers)
 
 
-async def ask(address: str, introduction: bytes) -> bytes:
-    """Returns the answer of the machine at HOST:PORT; empty if it gives none, as with release 0.9.0."""
+async def ask(address: str, introduction: bytes) -> bytes | None:
+    """Returns the answer of the machine at HOST:PORT, or None. It is empty if the machine greets and hangs up, as 0.9.0 does."""
     host, _, port = address.rpartition(":")
-    with suppress(OSError, OverflowError, ValueError, EOFError):
-        async with asyncio.timeout(INTRODUCTION_DEADLINE_S):
-            reader, writer = await asyncio.open_connection(host.strip("[]"), int(port))  # noqa: TID251 - CometBFT dials it too
-            with closing(writer):
-                await reader.readexactly(GREETING_BYTES)
-                writer.write(introduction)
-                try:
-                    await reader.readexactly(ANSWER_MAX_BYTES + 1)
-                except asyncio.IncompleteReadError as ended:
-                    return ended.partial
-    return b""
+    with suppress(OSError, OverflowError, ValueError):
+        async with asyncio.timeout(RESOLVE_DEADLINE_S):
+            places = await asyncio.get_running_loop().getaddrinfo(host.strip("[]"), None, type=socket.SOCK_STREAM)
+        for *_, place in places[:HOST_ADDRESSES_MAX]:
+            with suppress(OSError, EOFError):
+                return await _ask_at(str(place[0]), int(port), introduction)
+    return None
+
+
+async def _ask_at(ip: str, port: int, introduction: bytes) -> bytes | None:
+    async with asyncio.timeout(INTRODUCTION_DEADLINE_S):
+        reader, writer = await asyncio.open_connection(ip, port)  # noqa: TID251 - CometBFT dials it too
+        with closing(writer):
+            await reader.readexactly(GREETING_BYTES)
+            writer.write(introduction)
+            try:
+                await reader.readexactly(ANSWER_MAX_BYTES + 1)
+            except asyncio.IncompleteReadError as ended:
+                return ended.partial
+            except ConnectionResetError:  # CometBFT has left a part of the introduction unread
+                return b""
+    return None
 
 
 async def _serve(
@@ -80,14 +110,18 @@ async def _serve(
                     writer.write(answer(first + await reader.readexactly(INTRODUCTION_BYTES - 1)))
                     return
             to_comet.write(first)
-            await asyncio.gather(_copy(reader, to_comet), _copy(from_comet, writer))
+            copies = [asyncio.create_task(_copy(reader, to_comet)), asyncio.create_task(_copy(from_comet, writer))]
+            try:
+                await asyncio.wait(copies, return_when=asyncio.FIRST_COMPLETED)
+            finally:
+                writer.transport.abort()  # a close would wait for an end that does not read
+                to_comet.transport.abort()
+                await cancel_and_wait(*copies)
 
 
 async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    try:
-        with suppress(OSError):
-            while data := await reader.read(_CHUNK_BYTES):
-                writer.write(data)
+    with suppress(OSError):
+        while data := await reader.read(_CHUNK_BYTES):
+            writer.write(data)
+            async with asyncio.timeout(WRITE_DEADLINE_S):
                 await writer.drain()
-    finally:
-        writer.transport.abort()  # a close would wait for a machine that does not read

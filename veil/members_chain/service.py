@@ -32,6 +32,7 @@ from veil.members_chain.programs.install import PINNED, program
 from veil.members_chain.programs.user import ROOT_WARNING, lay_out, programs_user
 from veil.members_chain.registry import RegistryReader
 from veil.members_chain.rules.blocks import FRESH_S
+from veil.members_chain.rules.key_choice import KeyChoice, first_choice, next_choice
 from veil.members_chain.validator import OwnValidator
 from veil.members_chain.watch.blocks import BlockWatch
 from veil.members_chain.watch.disk import FREE_MIN_BYTES, RETURN_BYTES, WITHDRAW_BYTES, note_free_space
@@ -114,6 +115,7 @@ class ChainService:
         self._user.give_folder(self._files.geth)
         async with running("geth", geth_setup.arguments(self._files, self._genesis), self._files.root, self._user):
             await until_it_answers(self._geth.block)
+            await self._choose_key()
             self._is_serving = self._may_sign = False
             while True:
                 log.info("restarting CometBFT: %s", await _ended_by(self._run_comet(), _Restart))
@@ -138,7 +140,8 @@ class ChainService:
         application = ChainApplication(
             self._files, self._genesis, self._geth, carrier, self._clock, self._pace, self._peers.machine_of
         )
-        await self._choose_key()
+        if not self._peers.choice.is_own:
+            log.warning("CometBFT holds this node's key until `veil policy set --least-version %s`", OWN_CHAIN_KEYS.version)
         answer = partial(self._peers.answer, admits=application.admits_machine)
         async with (
             abci.serving(self._files.abci_socket, application),
@@ -162,19 +165,23 @@ class ChainService:
                 task.cancel()
 
     async def _choose_key(self) -> None:
-        """Decides whether CometBFT does without the peer key, which is final. A machine without blocks follows the others."""
-        if self._genesis.has_own_keys or self._files.own_keys.exists():
-            self._peers.has_own_key = True
-            return
-        has_blocks = (await self._geth.block()).number > 0
-        self._peers.has_own_key = await (self._all_admit_own_keys() if has_blocks else self._peers.others_have_own_keys())
-        if self._peers.has_own_key:
-            replace_file(self._files.own_keys, b"")
-        else:
-            log.warning("CometBFT holds this node's key until `veil policy set --least-version %s`", OWN_CHAIN_KEYS.version)
+        if not self._genesis.has_own_keys:
+            needs_blocks = (await self._geth.block()).number == 0 and bool(self._files.read_peers())
+            self._peers.choice = first_choice(self._files.read_key_choice(), needs_blocks=needs_blocks)
+            await self._review_key(is_current=False)
 
-    async def _all_admit_own_keys(self) -> bool:
-        return OWN_CHAIN_KEYS.is_in(await self._registry.least_version())
+    async def _review_key(self, *, is_current: bool) -> bool:
+        """Stores the next choice of CometBFT's key, and returns True if that is another key."""
+        before = self._peers.choice
+        if before is KeyChoice.OWN_KEY:
+            return False
+        others = await self._peers.others_choices() if before is KeyChoice.UNDECIDED else []
+        has_vote = OWN_CHAIN_KEYS.is_in(await self._registry.least_version())
+        choice = next_choice(before, others, has_vote=has_vote, is_current=is_current)
+        if choice is not self._files.read_key_choice():
+            self._files.write_key_choice(choice)
+        self._peers.choice = choice
+        return choice.is_own != before.is_own
 
     def _doubt_old_block(self, application: ChainApplication) -> None:
         """A machine that starts with an old block counts the chain as stopped until it gets a new one."""
@@ -188,7 +195,7 @@ class ChainService:
         self._move_up()
         with self._user.acting_on(self._files.consensus(self._genesis)) as home:
             comet_log.drop_torn_record(home)
-        key = comet_setup.node_key(self._files, is_own=self._peers.has_own_key)
+        key = comet_setup.node_key(self._files, is_own=self._peers.choice.is_own)
         return running("cometbft", arguments, self._files.root, self._user, given=key)
 
     def _move_up(self, step: VotingStep = NOTHING) -> VotingStep:
@@ -225,9 +232,9 @@ class ChainService:
                 comet_log.drop_old_files(home)
             if self._files.read_genesis() != self._genesis:
                 raise _Restart("the organisations have recovered the chain")
-            if not self._peers.has_own_key and await self._all_admit_own_keys():
-                raise _Restart("it gets a key of its own")
             is_current = await self._is_current(application)
+            if await self._review_key(is_current=is_current):
+                raise _Restart("it gets another key")
             if await self._peers.connect(application.member_ids, is_current=is_current):
                 raise _Restart("a connected machine has left the cluster")
             await asyncio.sleep(LOOK_S)

@@ -3,8 +3,9 @@
 import asyncio
 import base64
 import json
+import socket
 from collections.abc import AsyncIterator
-from contextlib import closing
+from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from unittest.mock import AsyncMock
 
@@ -24,6 +25,7 @@ from veil.members_chain.rules.introductions import (
     read_introduction,
     write_introduction,
 )
+from veil.mesh.admission import Rate
 from veil.types import Secret
 
 CHAIN = 5
@@ -95,7 +97,7 @@ def test_a_member_has_one_key_beside_its_peer_key(peers: ChainPeers) -> None:
 
 async def test_an_answer_is_bounded(address: ChainAddress, monkeypatch: pytest.MonkeyPatch) -> None:
     data = request(MEMBER, MEMBER)
-    for most, answer in ((len(data), data), (len(data) - 1, b"")):
+    for most, answer in ((len(data), data), (len(data) - 1, None)):
         monkeypatch.setattr(port, "ANSWER_MAX_BYTES", most)
         assert await port.ask(f"{address.host}:{address.port}", data) == answer
 
@@ -106,7 +108,7 @@ async def test_a_bounded_number_of_callers_reach_cometbft(address: ChainAddress,
     with closing(writer):
         assert await reader.readexactly(len(GREETING)) == GREETING
         writer.write(b'"')
-        assert await port.ask(f"{address.host}:{address.port}", request(MEMBER, MEMBER)) == b""
+        assert await port.ask(f"{address.host}:{address.port}", request(MEMBER, MEMBER)) is None
         writer.write(b"block\n")
         assert await reader.read() == b'"BLOCK\n'
 
@@ -116,3 +118,61 @@ async def test_a_silent_caller_is_dropped(address: ChainAddress, monkeypatch: py
     reader, writer = await asyncio.open_connection(address.host, address.port)
     with closing(writer):
         assert GREETING.startswith(await reader.read())
+
+
+@pytest.mark.parametrize(("limit", "value"), [("CALLERS_PER_ADDRESS_MAX", 2), ("ADDRESS_RATE", Rate(2, 1e-6))])
+async def test_one_address_leaves_room_for_others(monkeypatch: pytest.MonkeyPatch, limit: str, value: object) -> None:
+    def greet(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        writer.write(GREETING)
+        writer.close()
+
+    monkeypatch.setattr(port, limit, value)
+    address = ChainAddress("127.0.0.1", free_port())
+    async with port.listening(address, bytes) as inner:
+        with closing(await asyncio.start_server(greet, address.rpc_host, inner)), ExitStack() as callers:
+            for source, is_served in ((1, True), (1, True), (1, False), (2, True)):
+                reader, writer = await asyncio.open_connection(address.host, address.port, local_addr=(f"127.0.0.{source}", 0))
+                callers.callback(writer.close)
+                assert bool(await reader.read(1)) == is_served
+
+
+async def test_a_caller_that_stops_reading_is_dropped(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def send(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with closing(writer), suppress(OSError):
+            while True:
+                writer.write(bytes(1 << 20))
+                await writer.drain()
+        dropped.set()
+
+    dropped = asyncio.Event()
+    monkeypatch.setattr(port, "WRITE_DEADLINE_S", 0.01)
+    address = ChainAddress("127.0.0.1", free_port())
+    async with port.listening(address, bytes) as inner:
+        with closing(await asyncio.start_server(send, address.rpc_host, inner)):
+            _, writer = await asyncio.open_connection(address.host, address.port)
+            with closing(writer):
+                writer.write(b'"')
+                await dropped.wait()
+
+
+async def test_a_dead_resolver_does_not_use_up_the_deadline(address: ChainAddress, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def resolve(_: str, number: int | None, **options: int) -> list:
+        monkeypatch.setattr(loop, "time", lambda now_s=loop.time: now_s() + 5)
+        for _ in range(3):  # a deadline that has passed takes effect
+            await asyncio.sleep(0)
+        return socket.getaddrinfo(address.host, number, **options)
+
+    loop = asyncio.get_running_loop()
+    monkeypatch.setattr(loop, "getaddrinfo", resolve)
+    data = request(MEMBER, MEMBER)
+    assert await port.ask(f"member.example:{address.port}", data) == data
+
+
+@pytest.mark.parametrize(("answer", "key"), [(None, connection_key(MEMBER)), (b"", MEMBER)])
+async def test_a_silent_member_is_dialled_by_its_noted_key(
+    peers: ChainPeers, monkeypatch: pytest.MonkeyPatch, answer: bytes | None, key: Identity
+) -> None:
+    monkeypatch.setattr(port, "ask", AsyncMock(return_value=answer))
+    peers.answer(request(MEMBER, connection_key(MEMBER)), ADDRESSES.__contains__)
+    await peers.connect(ADDRESSES.keys(), is_current=True)
+    assert peers._comet.call.call_args.kwargs["peers"] == [f"{comet_id(key.peer_id)}@member.example:4003"]

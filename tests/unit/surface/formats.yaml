@@ -54,6 +54,7 @@ files:
   - { name: chain/genesis, since: "0.8.0" }
   # empty: on an older chain, CometBFT does without the peer key
   - { name: chain/own-keys, since: "0.10.0" }
+  - { name: chain/data/key-undecided, since: "0.10.0" }
   # sent at the chain's port: veil/chain-introduction.1, two keys and two signatures; in an answer, addresses follow as JSON
   - { name: a machine's introduction, version: 1, since: "0.10.0" }
   # Ed25519: 64 hexadecimal digits
