@@ -33,8 +33,8 @@ PATIENCE_LEASES = 3
 GRACE_MAX_S = 3600
 """The longest grace period that a template can have."""
 
-OUTSIDE_MAX = 16_384
-"""How many claims that it has put outside a node remembers."""
+SUSPECTS_MAX = 16_384
+"""How many suspect claims a node remembers."""
 
 
 class FormerHolders:
@@ -58,8 +58,8 @@ class FormerHolders:
         self._patience_s = PATIENCE_LEASES * lease_s
         self._going_since_s: dict[ReplicaKey, float] = {}
         self._rolled_out_since_s: dict[tuple[ObjectId, int], float] = {}
-        self._outside = BoundedDict[str, None](OUTSIDE_MAX)
-        """The leaves that this node has put outside. If one is wanted again, it is still the first to go."""
+        self._suspects = BoundedDict[str, None](SUSPECTS_MAX)
+        """The leaves that were outside, or have come back to fill a gap. They go first, until they are wanted beyond doubt."""
         self._before_restart = set(map(leaf_of, placed_instances(store)))
         """The leaves that this node showed at its start, until their nodes have reported."""
 
@@ -73,12 +73,10 @@ class FormerHolders:
         workload = next(iter(self._store.grouped("Workload", object_of).of(key.object_id)), None)
         if workload is None:
             return False
-        leaf = leaf_name(holder)
-        is_suspect = _may_go(desired_of(workload), key, status, any_number=leaf in self._outside)
-        if is_suspect and self._going(workload, {key: status}, first_to_go={key}):
-            self._outside[leaf] = None
-            return True
-        return False
+        is_former = bool(self._going(workload, {key: status}, first_to_go={key}))
+        if is_former or key.replica >= desired_of(workload).replicas:  # no round places such a number, so it only fills a gap
+            self._suspects[leaf_name(holder)] = None
+        return is_former
 
     def _is_new(self, holder: Holder, status: InstanceStatus) -> bool:
         """True if the holder was not listed, or takes the end of its work back."""
@@ -101,11 +99,13 @@ class FormerHolders:
                 continue
             places = self._holders.places_of(workload_id)
             statuses = {key: status for key, (_, status) in places.items()}
+            for key in places.keys() - self._doubtful(workload, statuses) if self._suspects else ():
+                self._suspects.pop(leaf_name(places[key][0]), None)
             for key in self._going(workload, statuses, first_to_go=self._going_since_s):
                 going_since_s[key] = self._going_since_s.get(key, now_s)
                 grace_s = self._grace_s(workload, key) if statuses[key].phase == TERMINATING else 0
                 if now_s - going_since_s[key] > self._patience_s + grace_s:
-                    self._outside[leaf_name(places[key][0])] = None
+                    self._suspects[leaf_name(places[key][0])] = None
                     self._holders.remove(key)
             generation = desired_of(workload).generation
             if self._ended.rolled_out(workload_id) < generation and self._is_rolled_out(workload):
@@ -123,7 +123,7 @@ class FormerHolders:
     ) -> list[ReplicaKey]:
         """Returns those of the replicas that have to go. They need not have an Instance yet.
 
-        Where the plan has a choice it takes those that were outside, and then those ``first_to_go``. So their nodes cannot turn
+        Where the plan has a choice it takes the suspects, and then those ``first_to_go``. So their nodes cannot turn
         it by reporting good health.
         """
         doubtful = self._doubtful(workload, statuses)
@@ -137,7 +137,7 @@ class FormerHolders:
                 by_name[name] = _as_worst(name, key, statuses[key])
         for instance in instances_of(self._store, object_of(workload)):
             shown = by_name[instance["metadata"]["name"]]
-            if leaf_of(instance) in self._outside and shown.phase != TERMINATING and not shown.has_ended:
+            if leaf_of(instance) in self._suspects and shown.phase != TERMINATING and not shown.has_ended:
                 by_name[shown.name] = replace(shown, phase="", ready=False, restarts=2 * sys.maxsize)
         removed = set(next_step(desired, by_name.values()).remove)
         placed = {instance.replica for instance in observed if instance.generation == desired.generation and instance.is_placed}

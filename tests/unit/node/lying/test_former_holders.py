@@ -161,7 +161,6 @@ async def test_a_replica_that_scaling_removed_does_not_push_the_kept_one_out(wor
 async def test_a_former_holder_that_fills_a_gap_makes_way_for_the_successor(world):
     first = await held_by_a_liar(world)
     former = world.true_claim(world.liars[0], HELLO, generation=2, replica=1)
-    await report(world, former)
     await report(world, first, ENDED)
     await report(world, former)
     successor = world.true_claim(world.host, HELLO, generation=2)
@@ -188,3 +187,15 @@ async def test_a_restart_of_the_home_node_ends_no_grace_period_and_no_rollout(wo
     )
     reports.former_holders.review()
     assert await gifts(world, old, STOPPING) == {"NAMES"}
+
+
+async def test_a_replica_that_was_scaled_away_in_its_nodes_absence_stays_outside(world):
+    old = await held_by_a_liar(world)
+    kept = world.true_claim(world.host, HELLO, generation=2, replica=1)
+    await report(world, kept)  # it comes before the new count, which must not count against it later
+    await apply(world, 2, replicas=2)
+    await go_on(world, {kept: RUNNING})
+    await apply(world, 2, replicas=1)
+    assert await gifts(world, old) == set()
+    await go_on(world, {old: RUNNING, kept: RUNNING})
+    assert list(world.node.state.reports.holders.places_of(HELLO)) == [key_of(kept.leaf)]
