@@ -71,6 +71,8 @@ class Checking:
         block = self.needed_block(attested.update, rows)
         with suppress(DeadlineExceeded):
             await self._projection.wait_until(lambda: self._newest_block >= block, SEEN_WITHIN_S)
+        if self.is_of_earlier_life(attested):
+            raise Untrusted(f"update {attested.update.number} is of a deleted namespace of that name")
         if not self.writer_counts(attested, rows):
             raise _not_a_writer(self._writer_of(attested), attested.update)
         if self._newest_block < block:
@@ -85,12 +87,13 @@ class Checking:
         blocks = [row.template_block for row in rows if row.envelope or row.template_block != EVERY_BLOCK]
         return max([update.block, *blocks]) - self._is_standby
 
-    def is_of_earlier_owner(self, head: Attested) -> bool:
-        """True if a stranger wrote the update in a deleted namespace of this name.
+    def is_of_earlier_life(self, head: Attested) -> bool:
+        """True if the update is of a deleted namespace of this name, and so void.
 
-        The owner's own update from then still counts, because nodes of 0.9.0 build on it.
+        On standby the present owner's own update from then still counts, because nodes of 0.9.0 build on it.
         """
-        return head.update.block < self._projection.life_block(head.update.namespace) and not self.writer_counts(head, ())
+        is_earlier = head.update.block < self._projection.life_block(head.update.namespace)
+        return is_earlier and not (self._is_standby and self.writer_counts(head, ()))
 
     def check_proposal(self, proposal: Attested) -> None:
         """Checks that the writer may make a new update. Raises SignatureInvalid, Forbidden."""
@@ -124,7 +127,7 @@ class Checking:
 
     async def with_present_writer(self, head: Attested, rows: Collection[Row]) -> Attested:
         """Returns the head of a checked ledger. If its writer lacks the right that this node has, this node signs it."""
-        if self.writer_counts(head, rows) or self.is_of_earlier_owner(head):
+        if self.writer_counts(head, rows) or self.is_of_earlier_life(head):
             return head
         if not self._answers_for(self._signatures.account, head.update, rows):
             return head

@@ -39,7 +39,7 @@ class Reviewing:
         for ledger in self._ledgers.unchecked():
             assert ledger.head is not None, "a stored ledger without an update"
             writer = self._signatures.writer_of(ledger.head.update, ledger.head.signature)
-            if self._checking.is_of_earlier_owner(ledger.head):
+            if self._checking.is_of_earlier_life(ledger.head):
                 self._forget(ledger)
             elif writer is not None and self._owner_stands_behind(ledger, writer):
                 with suppress(StorageUnavailable):
@@ -81,7 +81,7 @@ class Reviewing:
         that has ended: with an earlier life of the namespace, or with its standstill.
         """
         assert ledger.head is not None, "a stored ledger without an update"
-        if self._checking.is_of_earlier_owner(ledger.head):
+        if self._checking.is_of_earlier_life(ledger.head):
             return True
         if not self._members.is_standby or ledger.head.update.block >= self._members.block:
             return False

@@ -132,6 +132,10 @@ async def test_an_owner_leaves_no_object_for_the_next_namespace_of_that_name(tmp
         await world.settle()
         await other.channel.sync()
         assert other.replicas() == 1
+        await other.chain.set_access(HALF, owner.signer.address, Right.WRITE)
+        await world.settle()
+        await accepts(other, await made_up(owner, [owner], block=block))
+        assert other.channel.ledgers.all() == [], "the home nodes of the earlier life sign for nothing"
 
 
 async def test_a_node_accepts_nothing_before_it_has_read_the_chain(tmp_path):
