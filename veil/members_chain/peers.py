@@ -116,8 +116,8 @@ class ChainPeers:
     async def _meet(self, machine: str, address: str) -> _Meeting:
         """Exchanges introductions. Without a valid answer, the id is that of the machine's noted key, or else its name."""
         answer = await port.ask(address, self._introduction(machine))
-        if answer == b"":
-            return _Meeting(machine, {}, KeyChoice.OLD_RELEASE)
+        if answer == b"":  # that has no signature, so it does not outweigh an introduction
+            return _Meeting(machine, {}, None if machine in self._machines.values() else KeyChoice.OLD_RELEASE)
         answer = answer or b""
         with suppress(SignatureInvalid, msgspec.DecodeError, UnicodeDecodeError):
             introduction = read_introduction(answer[:INTRODUCTION_BYTES], self._chain_id, ANYBODY)

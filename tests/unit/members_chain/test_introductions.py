@@ -176,3 +176,12 @@ async def test_a_silent_member_is_dialled_by_its_noted_key(
     peers.answer(request(MEMBER, connection_key(MEMBER)), ADDRESSES.__contains__)
     await peers.connect(ADDRESSES.keys(), is_current=True)
     assert peers._comet.call.call_args.kwargs["peers"] == [f"{comet_id(key.peer_id)}@member.example:4003"]
+
+
+async def test_a_hang_up_makes_no_old_release_of_a_member_that_has_introduced_itself(
+    peers: ChainPeers, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(port, "ask", AsyncMock(return_value=b""))
+    assert len(await peers.others_choices()) == 1
+    peers.answer(request(MEMBER, connection_key(MEMBER)), admits=bool)
+    assert await peers.others_choices() == []
