@@ -53,6 +53,21 @@ veil exec deployment/notes -c main -- sh -c 'echo kept > /notes/first'
 """
 READ_DATA = "for _ in $(seq 100); do veil exec deployment/notes -c main -- cat /notes/first && break; sleep 3; done"
 
+GUEST = """
+veil apply -f - <<END
+apiVersion: v1
+kind: Pod
+metadata: { name: guest }
+spec:
+  nodeSelector: { kubernetes.io/hostname: lab }
+  terminationGracePeriodSeconds: 1
+  containers: [{ name: main, image: "busybox:1.36", command: [sleep, 1d], resources: { limits: { cpu: 50m, memory: 48Mi } } }]
+END
+veil wait pod/guest --for=condition=Ready --timeout 5m
+"""
+GUESTS_MEMORY = "veil exec pod/guest -- free -m | awk '/^Mem/ { print $2 }'"
+"""Busybox asks sysinfo(2) for it."""
+
 CONFIG_MAP = """echo '{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "%s"}}' | veil apply -f -"""
 
 
@@ -65,12 +80,16 @@ def test_debian_13_installs_founds_updates_and_removes() -> None:
         await clinic.run(f"{LOAD_IMAGE} -n clinic")
         await founders.types(clinic.operator, "5. Use it").ends()
         await clinic.run(DATA)
+        await clinic.run(GUEST)
+        assert await clinic.run(GUESTS_MEMORY) == "48"
         await _check_health(servers)
 
         drop_in = await lab.operator.follow("how-to/run-a-node-as-a-service.md", "Change a unit")
         await lab.run(OLDER)
         await _refuse_a_wrong_setting(lab)
         await _update(lab, "Update", servers)
+        assert await clinic.run(GUESTS_MEMORY) == "48"
+        await clinic.run("veil delete pod/guest")
         assert lab.says("systemctl show --property RestartUSec veil-node") == drop_in.strip() == "RestartUSec=2s"
         await _update(city, "On another system", servers)
 
