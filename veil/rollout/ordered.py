@@ -16,9 +16,10 @@ def ordered_plan(desired: Desired, observed: Collection[Observed]) -> RolloutSte
     Surplus replicas stop first, the highest first. Then missing ones start, the lowest first, each once all below it are ready.
     Then those of an old template stop, the highest first.
     """
-    by_replica = {
-        replica: [instance for instance in observed if instance.replica == replica] for replica in range(desired.replicas)
-    }
+    by_replica: dict[int, list[Observed]] = {replica: [] for replica in range(desired.replicas)}
+    for instance in observed:
+        if instance.replica in by_replica:
+            by_replica[instance.replica].append(instance)
     too_many = [instance for instance in observed if instance.replica >= desired.replicas]
     if desired.parallel:
         surplus = tuple(instance.name for instance in too_many if instance.phase != TERMINATING)

@@ -18,7 +18,8 @@ from veil.node.instances.location import leaf_of
 from veil.node.instances.replicas import instances_of, placed_instances
 from veil.objects import revisions
 from veil.placement.holder import Holder
-from veil.rollout.instance import desired_and_observed, desired_of
+from veil.placement.log.bindings import rank_of
+from veil.rollout.instance import desired_and_observed, desired_of, observed_of
 from veil.rollout.names import instance_name
 from veil.rollout.plan import next_step
 from veil.rollout.state import TERMINATING, Desired, Observed
@@ -59,7 +60,10 @@ class FormerHolders:
         self._going_since_s: dict[ReplicaKey, float] = {}
         self._rolled_out_since_s: dict[tuple[ObjectId, int], float] = {}
         self._suspects = BoundedDict[str, None](SUSPECTS_MAX)
-        """The leaves that were outside, or have come back to fill a gap. They go first, until they are wanted beyond doubt."""
+        """The leaves that were outside, or not ready at this node's start. They go first, until they are wanted beyond doubt."""
+        for instance in filter(leaf_of, placed_instances(store)):
+            if not observed_of(instance).ready:
+                self._suspects[leaf_of(instance)] = None
         self._before_restart = set(map(leaf_of, placed_instances(store)))
         """The leaves that this node showed at its start, until their nodes have reported."""
 
@@ -71,12 +75,23 @@ class FormerHolders:
         if not self._is_new(holder, status) or not self._is_home(key.object_id):
             return False
         workload = next(iter(self._store.grouped("Workload", object_of).of(key.object_id)), None)
-        if workload is None:
+        if workload is None or self._is_successor(holder, desired_of(workload)):
             return False
         is_former = bool(self._going(workload, {key: status}, first_to_go={key}))
-        if is_former or key.replica >= desired_of(workload).replicas:  # no round places such a number, so it only fills a gap
+        if is_former:
             self._suspects[leaf_name(holder)] = None
         return is_former
+
+    def _is_successor(self, holder: Holder, desired: Desired) -> bool:
+        """True if the replica's number is wanted, and it was placed after all those with numbers beyond the count."""
+        key = holder.key
+        if key.generation != desired.generation or key.replica >= desired.replicas or desired.goes_by_number:
+            return False
+        ranks = []
+        for other, (other_holder, _) in self._holders.places_of(key.object_id).items():
+            if other.generation == key.generation and other.replica >= desired.replicas:
+                ranks.append(rank_of(other_holder.bound))
+        return bool(ranks) and rank_of(holder.bound) > max(ranks) and leaf_name(holder) not in self._suspects
 
     def _is_new(self, holder: Holder, status: InstanceStatus) -> bool:
         """True if the holder was not listed, or takes the end of its work back."""

@@ -63,6 +63,16 @@ async def go_on(world, statuses, more_s=0):
         await world.turn(lease_s)
 
 
+def restart(world):
+    """Makes the home node forget what it knows of holders only in memory."""
+    reports = world.node.state.reports
+    for key in reports.holders.places_of(HELLO):
+        reports.holders.remove(key)
+    reports.former_holders = FormerHolders(
+        world.world.store, reports.holders, reports.ended_claims, world.local.clock, is_home=bool, lease_s=30
+    )
+
+
 async def gifts(world, claim, status=RUNNING):
     world.forget()
     await report(world, claim, status)
@@ -156,11 +166,17 @@ async def test_a_replica_that_scaling_removed_does_not_push_the_kept_one_out(wor
     world.node.state.reports.former_holders.review()
     await go_on(world, {old: RUNNING, kept: RUNNING})
     assert await gifts(world, old) == set(), "nor does one unready report of the kept one"
+    restart(world)
+    await go_on(world, {old: RUNNING, kept: RUNNING})
+    assert await gifts(world, old) == set(), "nor does a restart of the home node"
 
 
-async def test_a_former_holder_that_fills_a_gap_makes_way_for_the_successor(world):
+@pytest.mark.parametrize("was_outside", [True, False])
+async def test_a_former_holder_that_fills_a_gap_makes_way_for_the_successor(world, was_outside):
     first = await held_by_a_liar(world)
     former = world.true_claim(world.liars[0], HELLO, generation=2, replica=1)
+    if was_outside:
+        await report(world, former)
     await report(world, first, ENDED)
     await report(world, former)
     successor = world.true_claim(world.host, HELLO, generation=2)
@@ -180,12 +196,8 @@ async def test_a_replica_serves_on_while_no_coordinator_begins_its_rollout(world
 async def test_a_restart_of_the_home_node_ends_no_grace_period_and_no_rollout(world):
     old = await held_by_a_liar(world)
     await roll_out(world)
-    reports = world.node.state.reports
-    reports.holders.remove(key_of(old.leaf))
-    reports.former_holders = FormerHolders(
-        world.world.store, reports.holders, reports.ended_claims, world.local.clock, is_home=bool, lease_s=30
-    )
-    reports.former_holders.review()
+    restart(world)
+    world.node.state.reports.former_holders.review()
     assert await gifts(world, old, STOPPING) == {"NAMES"}
 
 
