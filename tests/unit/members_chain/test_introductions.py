@@ -12,6 +12,7 @@ from unittest.mock import AsyncMock
 import pytest
 
 from tests.doubles.ports import free_port
+from tests.unit.members_chain.machines import ADDRESSES, CHAIN, MEMBER, OWN, STRANGER
 from veil.errors import SignatureInvalid, Untrusted
 from veil.identity import Identity, seal
 from veil.members_chain import port
@@ -28,9 +29,6 @@ from veil.members_chain.rules.introductions import (
 from veil.mesh.admission import Rate
 from veil.types import Secret
 
-CHAIN = 5
-OWN, MEMBER, STRANGER = (Identity(Secret(bytes([number]) * 32)) for number in range(3))
-ADDRESSES = {comet_id(MEMBER.peer_id): "member.example:4003"}
 GREETING = b'"' * port.GREETING_BYTES
 
 

@@ -12,7 +12,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from tests.unit.members_chain.test_introductions import ADDRESSES, CHAIN, MEMBER, OWN, STRANGER
+from tests.unit.members_chain.machines import ADDRESSES, CHAIN, MEMBER, OWN, STRANGER
 from veil.identity import Identity
 from veil.members_chain import port
 from veil.members_chain.application import ChainApplication

@@ -55,7 +55,6 @@ def exit_code(found: list[CheckResult]) -> int:
 
 
 def _findings(connection: NodeConnection, directory: Path | None) -> Iterator[CheckResult]:
-    local_results = []
     if directory is not None:
         from veil.cli.diagnosis import container_checks, local_checks, timelock_checks
 
@@ -64,10 +63,7 @@ def _findings(connection: NodeConnection, directory: Path | None) -> Iterator[Ch
         yield from container_checks.findings(directory.expanduser().resolve())
         if not any(result.level is Level.FAIL and result.check in _NEEDED_FOR_TIMELOCK for result in local_results):
             yield from timelock_checks.findings(directory.expanduser().resolve())
-    warned = tuple(result.message for result in local_results if result.level is Level.WARN)
-    for result in _through_api(connection, directory):
-        if result.check != "lending" or not result.message.startswith(warned):
-            yield result
+    yield from _through_api(connection, directory)
 
 
 def _through_api(connection: NodeConnection, directory: Path | None) -> Iterator[CheckResult]:

@@ -14,6 +14,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from veil.durable import replacing
 from veil.errors import ContainerFailed
 from veil.identity import DiskKey
 from veil.runtime.machine.mounts import mount, unmount
@@ -79,10 +80,8 @@ class Launches:
                     mount(self._home, "ramfs", "mode=0700")  # it is never swapped, and /run may forbid programs
                     self._specs.mkdir()
                 if not launcher.exists() or launcher.read_bytes() != _LAUNCHER.encode():
-                    draft = launcher.with_name("draft")  # containerd may be running the launcher of another version
-                    draft.write_text(_LAUNCHER)
-                    draft.chmod(0o700)
-                    draft.replace(launcher)
+                    with replacing(launcher, mode=0o700) as file:  # containerd may be running the launcher of another version
+                        file.write(_LAUNCHER.encode())
                 (self._specs / f"{id}+trap").write_text(f'exec {shlex.join(trap)} "$shim" "$@"\n')
                 opened = {**spec, "process": process, "annotations": annotations}
                 (self._specs / id).write_text(json.dumps(opened | self._hooks(id, spec)))

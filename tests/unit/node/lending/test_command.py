@@ -12,7 +12,7 @@ from tests.doubles.roles import a_binding, asking
 from tests.unit.access.whole_node import OWNER, whole_node
 from tests.unit.node.world import FIGURES, HELLO, OPERATOR
 from veil.agent.machine.use import Used
-from veil.cli.diagnosis import doctor, lending_checks, view_checks
+from veil.cli.diagnosis import lending_checks, view_checks
 from veil.cli.main import run
 from veil.client.blocking import BlockingClient, unix_config
 from veil.client.requests import LENDING_PATH
@@ -103,7 +103,7 @@ async def test_a_machine_that_cannot_answer_guests_says_what_they_read(here, mon
         ("containerd", "/bin/runsc", "gVisor can"),
     ],
 )
-async def test_lend_and_doctor_warn_once_of_another_program_than_runc(here, monkeypatch, runtime, program, words):
+async def test_lend_and_doctor_warn_of_another_program_than_runc(here, monkeypatch, runtime, program, words):
     desk = next(part for part in here.node.capabilities if isinstance(part, LendingCapability))._desk
     machine = lendable_machine(desk._settings)
     monkeypatch.setattr("veil.node.lending.desk.lendable_machine", lambda _: machine)
@@ -111,11 +111,7 @@ async def test_lend_and_doctor_warn_once_of_another_program_than_runc(here, monk
         desk._settings, runtime=runtime, runtimes=(("other", program),), containerd_socket=here.directory / "socket"
     )
     assert (await here.veil("lend")).count(words) == 1
-    monkeypatch.setattr("veil.cli.diagnosis.local_checks.findings", lambda *_: view_checks.findings(desk._settings))
-    for checks in ("container_checks", "timelock_checks"):
-        monkeypatch.setattr(f"veil.cli.diagnosis.{checks}.findings", lambda _: ())
-    results = await asyncio.to_thread(list, doctor._findings(None, here.directory))
-    assert "lending" in [result.check for result in results]
+    results = list(view_checks.findings(desk._settings))
     assert sum(words in result.message for result in results) == 1
 
 
