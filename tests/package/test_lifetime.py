@@ -89,9 +89,9 @@ def test_debian_13_installs_founds_updates_and_removes() -> None:
         await _refuse_a_wrong_setting(lab)
         await _update(lab, "Update", servers)
         assert await clinic.run(GUESTS_MEMORY) == "48"
-        await clinic.run("veil delete pod/guest")
         assert lab.says("systemctl show --property RestartUSec veil-node") == drop_in.strip() == "RestartUSec=2s"
         await _update(city, "On another system", servers)
+        await clinic.run("veil delete pod/guest")
 
         await _remove_and_return(founders, clinic, footprints[0])
         await lab.follow("Delete the data too")
